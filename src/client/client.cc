@@ -65,7 +65,6 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
       locks_(*mds_, heldLocks_, statistics_, [this](InodeId inode, std::function<void()> next) {
         afterAbandoned(inode, std::move(next));
       }) {
-  readAhead_.setSource(smallFiles_);
   inodes_.onUnkept([this](InodeId inode) { upper_->invalidatePagesLater(inode); });
   data_->onStaleSession([this] { mds_->checkSession(); });
 }
@@ -104,7 +103,7 @@ std::string Client::openDiskCache(disk::CacheOptions options, const std::string&
   options.fileSystem = disk::fileSystemHash(fsname, waitForUuid());
   diskCache_ =
       std::make_unique<DiskCache>(files_, coherence_, dataTags_, alarms_, std::move(options));
-  smallFiles_.setSource(*diskCache_);
+  readAhead_.setSource(*diskCache_);
   activity_->setDiskCache(diskCache_.get());
   return diskCache_->start();
 }
@@ -427,10 +426,9 @@ void Client::tick() {
   if (onTick_) onTick_();
   namesAhead_.dropIdle();
   walkAhead_.dropIdle();
-  smallFiles_.tick();
-  importAhead_.tick();
   openAhead_.dropIdle();
   readAhead_.dropOld();
+  importAhead_.tick();
   inodes_.dropIdle();
   files_.writeBack().trim();
   if (records_ != nullptr) records_->trim();

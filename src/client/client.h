@@ -182,10 +182,10 @@ class Client final : private MdsEvents {
   MappedWrites mappedWrites_{files_.writes(), alarms_};
   FileLocks locks_;
   std::unique_ptr<DiskCache> diskCache_;
-  SmallFileCache smallFiles_{files_.reads(), inodes_, coherence_, statistics_};
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
   WalkAhead walkAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_.reads(), coherence_, statistics_};
+  SmallFiles smallFiles_{inodes_, coherence_, readAhead_};
   OpenAhead openAhead_{*mds_, inodes_, readAhead_, smallFiles_};
   ImportAhead importAhead_{*mds_, inodes_, coherence_, readAhead_, smallFiles_};
 

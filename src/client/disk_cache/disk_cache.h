@@ -1,4 +1,4 @@
-// The cache of file data on a local disk, between SmallFileCache and FileReads. It serves and
+// The cache of file data on a local disk, between ReadAhead and FileReads. It serves and
 // stores data only while the client holds the file's delegation and no client has it open for
 // writing. Any failure of the disk sends reads to the OSTs. docs/design/disk-cache.md has the
 // reasoning.

@@ -1,4 +1,4 @@
-// The interface between the layers that a read passes: SmallFileCache, DiskCache and FileReads.
+// The interface between the layers below ReadAhead that a read passes: DiskCache and FileReads.
 // Each layer serves what it has, and passes the rest to the source below it. Thread-safe; no call
 // blocks, and an answer can run on any thread, also before the call returns.
 #pragma once
@@ -31,9 +31,6 @@ class DataSource {
                     Answer<size_t> answer, TransferPtr transfer) = 0;
   // For prefetching. The requests that reach the OSTs are merged, and can fail together.
   virtual void readBatch(std::vector<Request> requests);
-  // True: the whole file is in this layer's memory or on its way there, so read-ahead gains
-  // nothing.
-  virtual bool contains(InodeId /*file*/) { return false; }
 };
 
 }  // namespace trainfs::client

@@ -17,84 +17,116 @@ void MemoryCache::setLimit(uint64_t bytes) {
 // The kernel reclaims lazy pages, but not their commitment, so the cache has to make way itself.
 void MemoryCache::updateLimit() {
   const auto uncommitted = wantedBytes_ != 0 ? uncommittedBytes(root_) : std::nullopt;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   uint64_t bytes = wantedBytes_;
   const uint64_t ownBytes = (slots_.size() - empty_.size()) * Segment::kBytes;
   if (uncommitted) bytes = std::min(bytes, (*uncommitted + ownBytes) / kCommitShare);
   limitBytes_ = bytes;
-  if (usedBytes_ > bytes) closeSegment();
+  if (usedBytes() <= bytes) return;
+  shards_.forEach([](Shard& shard) {
+    const MutexLock shardLock(shard.mutex);
+    closeSegment(shard);
+  });
   shrink();
+}
+
+MemoryCache::Shard& MemoryCache::nextShard() {
+  const auto count = std::clamp<uint64_t>(limitBytes_ / kShardBytes, 1, Stripes<Shard>::kCount);
+  return shards_.at(filesCreated_++ % count);
 }
 
 // ---- filling ----
 
 std::optional<MemoryCache::Block> MemoryCache::reserve(File& file, FileRange range) {
-  const std::lock_guard lock(mutex_);
+  if (auto block = reserveInOpenSegment(file, range)) return block;
+  const MutexLock lock(mutex_);
+  do {  // another thread may have opened a segment meanwhile, or may fill the new one
+    if (auto block = reserveInOpenSegment(file, range)) return block;
+  } while (openSegment(file));
+  const MutexLock shardLock(file.shard_.mutex);
+  countMiss(file, range.lengthBytes);
+  return std::nullopt;
+}
+
+std::optional<MemoryCache::Block> MemoryCache::reserveInOpenSegment(File& file, FileRange range) {
+  Shard& shard = file.shard_;
+  const MutexLock lock(shard.mutex);
   if (file.passLeftBytes_ == 0) {
     file.passLeftBytes_ = file.sizeBytes_;
-    file.passesBeganAt_ = {clock_, file.passesBeganAt_[0], file.passesBeganAt_[1]};
+    file.passesBeganAt_ = {clock_.load(), file.passesBeganAt_[0], file.passesBeganAt_[1]};
   }
-  // A range is split only after whole checksum blocks, which an OSS sends without reading them.
-  auto fitting = [&]() -> uint64_t {
-    const uint64_t left = open_ == nullptr ? 0 : Segment::kBytes - openUsedBytes_;
-    return range.lengthBytes <= left ? range.lengthBytes : left / kBlockBytes * kBlockBytes;
-  };
-  const bool hasSpace = fitting() != 0 || openSegment(file);
-  if (hasSpace) range.lengthBytes = fitting();
-  file.passLeftBytes_ -= std::min(file.passLeftBytes_, range.lengthBytes);
-  clock_ += range.lengthBytes;
-  if (!hasSpace) return std::nullopt;
-  std::byte* memory = open_->segment->memory() + openUsedBytes_;
+  if (shard.open == nullptr) return std::nullopt;
+  const uint64_t left = Segment::kBytes - shard.openUsedBytes;
+  if (range.lengthBytes > left) {
+    // A range is split only after whole checksum blocks, which an OSS sends without reading them.
+    range.lengthBytes = left / kBlockBytes * kBlockBytes;
+    if (range.lengthBytes == 0) return std::nullopt;
+  }
+  countMiss(file, range.lengthBytes);
+  std::byte* memory = shard.open->segment->memory() + shard.openUsedBytes;
   const size_t pages = (range.lengthBytes + Segment::kPageBytes - 1) / Segment::kPageBytes;
-  openUsedBytes_ = std::min(openUsedBytes_ + pages * Segment::kPageBytes, Segment::kBytes);
-  return pinned(*open_, range, memory);
+  shard.openUsedBytes =
+      std::min(shard.openUsedBytes + pages * Segment::kPageBytes, Segment::kBytes);
+  return pinned(shard, *shard.open, range, memory);
+}
+
+void MemoryCache::countMiss(File& file, uint64_t bytes) {
+  file.passLeftBytes_ -= std::min(file.passLeftBytes_, bytes);
+  clock_ += bytes;
 }
 
 void MemoryCache::insert(File& file, const Block& block) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(file.shard_.mutex);
   const auto next = file.entries_.upper_bound(block.range.offsetBytes);
   if (next != file.entries_.end() && next->second.offsetBytes < block.range.endBytes()) return;
   file.entries_.emplace_hint(next, block.range.endBytes(),
                              File::Entry{block.range.offsetBytes, block.memory.get(), block.slot});
   block.slot->entries.emplace_back(&file, block.range.endBytes());
   ++entries_;
-  updateUsedBytes();
 }
 
-MemoryCache::Block MemoryCache::pinned(Slot& slot, FileRange range, std::byte* memory) {
+MemoryCache::Block MemoryCache::pinned(Shard& shard, Slot& slot, FileRange range,
+                                       std::byte* memory) {
   slot.segment->pin();
-  slot.usedAt = clock_;
-  if (slot.list == &main_) moveTo(main_, slot);
-  if (!std::exchange(slot.dirty, true)) dirty_.push_back(&slot);
-  if (dirty_.size() > kDirtyMax) needsTrim_ = true;
+  slot.usedAt = clock_.load();
+  if (std::find(shard.dirty.rbegin(), shard.dirty.rend(), &slot) == shard.dirty.rend())
+    shard.dirty.push_back(&slot);
   return {range, {memory, [segment = slot.segment](std::byte*) { segment->unpin(); }}, &slot};
 }
 
 bool MemoryCache::openSegment(const File& file) {
-  closeSegment();
-  while (usedBytes_ + Segment::kBytes > limitBytes_)
-    if (!evictFor(file)) return false;
-  open_ = firstUnpinned(free_);
-  if (open_ == nullptr) {
+  Shard& shard = file.shard_;
+  MutexLock shardLock(shard.mutex);
+  closeSegment(shard);
+  const uint64_t passesBeganAt = file.passesBeganAt_.back();
+  shardLock.unlock();
+  while (usedBytes() + Segment::kBytes > limitBytes_)
+    if (!evict(passesBeganAt)) return false;
+  Slot* slot = firstUnpinned(free_);
+  if (slot == nullptr) {
     if (empty_.empty() && !addSlots()) return false;
-    open_ = empty_.front();
+    slot = empty_.begin()->second;
   }
-  open_->segment->pin();
-  if (!open_->segment->beginFilling()) {
-    closeSegment();
+  slot->segment->pin();
+  if (!slot->segment->beginFilling()) {
+    slot->segment->unpin();
     return false;
   }
-  openUsedBytes_ = BufferPool::kShiftBytes;
-  moveTo(recent_, *open_);
+  slot->shard = &shard;
+  moveTo(recent_, *slot, clock_);
   while (recent_.size() > recentMax()) {
-    recent_.front()->usedAt = clock_;
-    moveTo(main_, *recent_.front());
+    Slot& first = *recent_.begin()->second;
+    first.usedAt = clock_.load();
+    moveTo(main_, first, first.usedAt);
   }
+  shardLock.lock();
+  shard.open = slot;
+  shard.openUsedBytes = BufferPool::kShiftBytes;
   return true;
 }
 
-void MemoryCache::closeSegment() {
-  if (open_ != nullptr) std::exchange(open_, nullptr)->segment->unpin();
+void MemoryCache::closeSegment(Shard& shard) {
+  if (shard.open != nullptr) std::exchange(shard.open, nullptr)->segment->unpin();
 }
 
 bool MemoryCache::addSlots() {
@@ -104,9 +136,10 @@ bool MemoryCache::addSlots() {
   if (!mapping) return false;
   for (size_t i = 0; i < kSegmentsPerMapping; ++i) {
     std::shared_ptr<std::byte> memory(mapping, mapping.get() + i * Segment::kBytes);
-    Slot& slot =
-        slots_.emplace_back(Slot{std::make_shared<Segment>(std::move(memory), commit), &empty_});
-    slot.position = empty_.insert(empty_.end(), &slot);
+    Slot& slot = slots_.emplace_back();
+    slot.segment = std::make_shared<Segment>(std::move(memory), commit);
+    slot.list = &empty_;
+    slot.position = empty_.emplace(clock_.load(), &slot);
   }
   return true;
 }
@@ -114,7 +147,8 @@ bool MemoryCache::addSlots() {
 // ---- reading ----
 
 void MemoryCache::find(File& file, std::vector<FileRange>& ranges, std::vector<Block>* found) {
-  const std::lock_guard lock(mutex_);
+  Shard& shard = file.shard_;
+  const MutexLock lock(shard.mutex);
   for (const FileRange range : std::exchange(ranges, {})) {
     uint64_t at = range.offsetBytes;
     for (auto next = file.entries_.upper_bound(at);
@@ -125,8 +159,8 @@ void MemoryCache::find(File& file, std::vector<FileRange>& ranges, std::vector<B
       at = std::min(next->first, range.endBytes());
       if (found == nullptr) continue;
       clock_ += at - begin;
-      found->push_back(
-          pinned(*entry.slot, {begin, at - begin}, entry.memory + (begin - entry.offsetBytes)));
+      found->push_back(pinned(shard, *entry.slot, {begin, at - begin},
+                              entry.memory + (begin - entry.offsetBytes)));
     }
     if (at < range.endBytes()) ranges.push_back({at, range.endBytes() - at});
   }
@@ -134,7 +168,7 @@ void MemoryCache::find(File& file, std::vector<FileRange>& ranges, std::vector<B
 
 bool MemoryCache::secure(const Block& block) {
   if (block.slot->segment->secure({block.memory.get(), block.range.lengthBytes})) return true;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   lose(*block.slot);
   return false;
 }
@@ -146,20 +180,30 @@ size_t MemoryCache::recentMax() const {
 }
 
 MemoryCache::Slot* MemoryCache::firstUnpinned(const Slots& list) {
-  const auto found =
-      std::ranges::find_if(list, [](const Slot* slot) { return !slot->segment->isPinned(); });
-  return found == list.end() ? nullptr : *found;
+  for (const auto& [time, slot] : list)
+    if (!slot->segment->isPinned()) return slot;
+  return nullptr;
+}
+
+// A hit only notes its time in the slot. This moves such slots to their place in the order.
+MemoryCache::Slot* MemoryCache::leastRecentlyUsed() {
+  for (;;) {
+    Slot* slot = firstUnpinned(main_);
+    if (slot == nullptr || slot->usedAt <= slot->position->first) return slot;
+    moveTo(main_, *slot, slot->usedAt);
+  }
 }
 
 // Two passes over a file span a whole epoch, however the epochs are shuffled. A segment that was
 // not used in that time is therefore no part of the data set.
-bool MemoryCache::evictFor(const File& file) {
-  auto isUnused = [&](const Slot* slot) {
-    return slot != nullptr && (slot->usedAt <= std::max(file.passesBeganAt_.back(), pausedAt_) ||
-                               (clock_ - slot->usedAt) / kUnusedLimits > limitBytes_);
+bool MemoryCache::evict(uint64_t passesBeganAt) {
+  auto isUnused = [this, since = std::max(passesBeganAt, pausedAt_)](const Slot* slot) {
+    if (slot == nullptr) return false;
+    const uint64_t usedAt = slot->usedAt;  // before the clock, which is then not behind it
+    return usedAt <= since || (clock_ - usedAt) / kUnusedLimits > limitBytes_;
   };
   Slot* victim = firstUnpinned(recent_);
-  Slot* oldest = firstUnpinned(main_);
+  Slot* oldest = leastRecentlyUsed();
   if (oldest != nullptr && !isUnused(victim) && (isUnused(oldest) || recent_.size() < recentMax()))
     victim = oldest;
   if (victim != nullptr) retire(*victim);
@@ -167,19 +211,29 @@ bool MemoryCache::evictFor(const File& file) {
 }
 
 void MemoryCache::shrink() {
-  while (usedBytes_ > limitBytes_) {
-    Slot* victim = firstUnpinned(main_);
+  while (usedBytes() > limitBytes_) {
+    Slot* victim = leastRecentlyUsed();
     if (victim == nullptr) victim = firstUnpinned(recent_);
     if (victim == nullptr) return;
     retire(*victim);
   }
 }
 
-// No block from reserve() may be outstanding: the segment is sealed or has no pin.
+// No block from reserve() may be outstanding: the segment is sealed, or had no pin under the mutex.
+// A hit may have pinned it since. Its memory is not reused until that pin has gone.
 void MemoryCache::retire(Slot& slot) {
+  moveTo(free_, slot, clock_);
+  const MutexLock lock(slot.shard->mutex);
   entries_ -= slot.entries.size();
   for (const auto& [file, end] : std::exchange(slot.entries, {})) file->entries_.erase(end);
-  moveTo(free_, slot);
+}
+
+bool MemoryCache::retireIfEmpty(Slot& slot) {
+  MutexLock lock(slot.shard->mutex);
+  if (!slot.entries.empty() || slot.segment->isPinned()) return false;
+  lock.unlock();
+  retire(slot);
+  return true;
 }
 
 void MemoryCache::lose(Slot& slot) {
@@ -189,80 +243,73 @@ void MemoryCache::lose(Slot& slot) {
 }
 
 void MemoryCache::drop(File& file) {
-  const std::lock_guard lock(mutex_);
   std::unordered_set<Slot*> slots;
-  for (const auto& [end, entry] : file.entries_) slots.insert(entry.slot);
-  entries_ -= file.entries_.size();
-  // NOLINTNEXTLINE(bugprone-nondeterministic-pointer-iteration-order): free slots are all alike
-  for (Slot* slot : slots) {
-    std::erase_if(slot->entries, [&](const auto& entry) { return entry.first == &file; });
-    if (slot->entries.empty() && !slot->segment->isPinned()) retire(*slot);
+  const MutexLock lock(mutex_);
+  MutexLock shardLock(file.shard_.mutex);
+  for (const auto& [end, entry] : file.entries_) {
+    if (slots.insert(entry.slot).second)
+      std::erase_if(entry.slot->entries, [&](const auto& key) { return key.first == &file; });
   }
-  updateUsedBytes();
+  entries_ -= file.entries_.size();
+  shardLock.unlock();
+  // NOLINTNEXTLINE(bugprone-nondeterministic-pointer-iteration-order): free slots are all alike
+  for (Slot* slot : slots) retireIfEmpty(*slot);
 }
 
-void MemoryCache::moveTo(Slots& list, Slot& slot) {
-  list.splice(list.end(), *slot.list, slot.position);
+void MemoryCache::moveTo(Slots& list, Slot& slot, uint64_t time) {
+  auto node = slot.list->extract(slot.position);
+  node.key() = time;
+  slot.position = list.insert(std::move(node));
   slot.list = &list;
-  updateUsedBytes();
-}
-
-void MemoryCache::updateUsedBytes() {
-  usedBytes_ = (recent_.size() + main_.size()) * Segment::kBytes + entries_ * kEntryBytes;
+  segmentsInUse_ = recent_.size() + main_.size();
 }
 
 // ---- returning memory ----
 
-// If a reader pins the segment in between, that reader puts it into dirty_ again.
-void MemoryCache::trim() {
-  if (!needsTrim_) return;
-  std::unique_lock lock(mutex_);
-  while (dirty_.size() > kDirtyMax) {
-    const auto idle =
-        std::ranges::find_if(dirty_, [](const Slot* slot) { return !slot->segment->isPinned(); });
-    if (idle == dirty_.end()) return;
-    Slot& slot = **idle;
-    dirty_.erase(idle);
-    slot.dirty = false;
-    lock.unlock();
-    slot.segment->makeLazy();
-    lock.lock();
+void MemoryCache::trim(const File& file) {
+  makeIdleLazy(file.shard_, kDirtyMax);
+}
+
+// If a reader pins a segment in between, that reader marks it as dirty again.
+void MemoryCache::makeIdleLazy(Shard& shard, size_t dirtyMax) {
+  std::vector<Slot*> idle;
+  MutexLock lock(shard.mutex);
+  for (auto at = shard.dirty.begin(); at != shard.dirty.end() && shard.dirty.size() > dirtyMax;) {
+    if ((*at)->segment->isPinned()) {
+      ++at;
+      continue;
+    }
+    idle.push_back(*at);
+    at = shard.dirty.erase(at);
   }
-  needsTrim_ = false;
+  lock.unlock();
+  for (Slot* slot : idle) slot->segment->makeLazy();
 }
 
 void MemoryCache::tick() {
   updateLimit();
-  std::vector<Slot*> idle;
-  {
-    const std::lock_guard lock(mutex_);
-    idleTicks_ = std::exchange(clockAtTick_, clock_) == clock_ ? idleTicks_ + 1 : 0;
-    if (idleTicks_ == kPauseTicks) pausedAt_ = clock_;
-    if (open_ != nullptr && idleTicks_ != 0 && open_->entries.empty()) closeSegment();
-    shrink();
-    for (Slot* slot : std::exchange(dirty_, {})) {
-      slot->dirty = slot->segment->isPinned();
-      if (slot->dirty)
-        dirty_.push_back(slot);
-      else
-        idle.push_back(slot);
-    }
-  }
-  for (Slot* slot : idle) slot->segment->makeLazy();
+  MutexLock lock(mutex_);
+  const uint64_t now = clock_;
+  idleTicks_ = std::exchange(clockAtTick_, now) == now ? idleTicks_ + 1 : 0;
+  if (idleTicks_ == kPauseTicks) pausedAt_ = now;
+  const bool isIdle = idleTicks_ != 0;
+  lock.unlock();
+  shards_.forEach([isIdle](Shard& shard) {
+    MutexLock shardLock(shard.mutex);
+    if (isIdle && shard.open != nullptr && shard.open->entries.empty()) closeSegment(shard);
+    shardLock.unlock();
+    makeIdleLazy(shard, 0);
+  });
   checkSome();
   discardFree();
 }
 
 // khugepaged can turn lazy pages into ordinary ones, so this also repeats the advice.
 void MemoryCache::checkSome() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   for (size_t left = std::min(kCheckedPerTick, slots_.size()); left != 0; --left) {
     Slot& slot = slots_[hand_++ % slots_.size()];
-    if (!isInUse(slot) || slot.segment->isPinned()) continue;
-    if (slot.entries.empty()) {
-      retire(slot);
-      continue;
-    }
+    if (!isInUse(slot) || slot.segment->isPinned() || retireIfEmpty(slot)) continue;
     slot.segment->pin();
     lock.unlock();
     const bool resident = slot.segment->isResident();
@@ -276,15 +323,15 @@ void MemoryCache::checkSome() {
 }
 
 void MemoryCache::discardFree() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   for (size_t left = free_.size(); left != 0; --left) {
     Slot* slot = firstUnpinned(free_);
     if (slot == nullptr) return;
-    moveTo(discarding_, *slot);
+    moveTo(discarding_, *slot, clock_);
     lock.unlock();
     slot->segment->discard();
     lock.lock();
-    moveTo(empty_, *slot);
+    moveTo(empty_, *slot, clock_);
   }
 }
 

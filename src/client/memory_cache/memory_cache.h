@@ -1,6 +1,10 @@
 // File data in the client's memory, for reads that bypass the kernel's page cache. It stores byte
 // ranges of immutable contents; ReadAhead decides what is stored and how long it is valid.
 // docs/design/caching.md explains the eviction. Thread-safe, and it calls no other part.
+//
+// Files are divided among shards, and each segment has data of one shard. Hits and misses lock only
+// their shard. The limit and the order of eviction belong to the whole cache, whose mutex is taken
+// when a shard needs a new segment.
 #pragma once
 
 #include <array>
@@ -8,20 +12,21 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <list>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "client/base/striped_mutex.h"
 #include "client/memory_cache/segment.h"
+#include "trainfs/base/mutex.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
 
 class MemoryCache {
+  struct Shard;
   struct Slot;
 
  public:
@@ -29,7 +34,7 @@ class MemoryCache {
   class File {
    public:
     File(std::shared_ptr<MemoryCache> cache, uint64_t sizeBytes)
-        : cache_(std::move(cache)), sizeBytes_(sizeBytes) {}
+        : cache_(std::move(cache)), shard_(cache_->nextShard()), sizeBytes_(sizeBytes) {}
     ~File() { cache_->drop(*this); }
     File(const File&) = delete;
     File& operator=(const File&) = delete;
@@ -42,6 +47,7 @@ class MemoryCache {
       Slot* slot;
     };
     const std::shared_ptr<MemoryCache> cache_;
+    Shard& shard_;  // its mutex guards what follows
     const uint64_t sizeBytes_;
     std::map<uint64_t, Entry> entries_;  // by their ends; they do not overlap
     // A pass ends when as many bytes have been missed as the file has.
@@ -62,7 +68,7 @@ class MemoryCache {
   void setLimit(uint64_t bytes);
   bool isOn() const { return wantedBytes_ >= Segment::kBytes; }
   uint64_t limitBytes() const { return limitBytes_; }
-  uint64_t usedBytes() const { return usedBytes_; }
+  uint64_t usedBytes() const { return segmentsInUse_ * Segment::kBytes + entries_ * kEntryBytes; }
   uint64_t reclaimedBytes() const { return reclaimedBytes_; }  // by the kernel, in total
 
   // Memory for the range or for a first part of it, if anything can be evicted.
@@ -76,14 +82,16 @@ class MemoryCache {
   // the block is no longer cached. It takes time, so hold no lock.
   bool secure(const Block& block);
 
-  // Lets the kernel reclaim all but the most recently used memory. Call it after each use, and
-  // hold no lock.
-  void trim();
+  // Lets the kernel reclaim all but the most recently used memory of the file's shard. Call it
+  // after each use, and hold no lock.
+  static void trim(const File& file);
   // Returns unused memory and looks for reclaimed memory. Call it every 5 s from one thread.
   void tick();
 
  private:
-  // Idle segments that the kernel cannot reclaim yet.
+  // Each shard fills a segment of its own, so there is only one for so much of the limit.
+  static constexpr uint64_t kShardBytes = kGiB;
+  // Idle segments of one shard that the kernel cannot reclaim yet.
   static constexpr size_t kDirtyMax = 8;
   static constexpr size_t kSegmentsPerMapping = 32, kCheckedPerTick = 256;
   static constexpr uint64_t kEntryBytes = 128;  // heap memory, which counts towards the limit
@@ -95,54 +103,69 @@ class MemoryCache {
   static constexpr uint64_t kUnusedLimits = 16;
   static constexpr uint32_t kPauseTicks = 60;
 
-  using Slots = std::list<Slot*>;
-  // A segment with the cache's records of it.
+  // By the time at which they entered the list. Equal times keep their order.
+  using Slots = std::multimap<uint64_t, Slot*>;
+  // A segment with the cache's records of it. The cache's mutex guards the list and `shard`.
   struct Slot {
     std::shared_ptr<Segment> segment;
     Slots* list = nullptr;
     Slots::iterator position = {};
-    uint64_t usedAt = 0;
-    bool dirty = false;                                    // it is in dirty_
-    std::vector<std::pair<File*, uint64_t>> entries = {};  // by their keys in the files
+    Shard* shard = nullptr;  // that has filled it last
+    std::atomic<uint64_t> usedAt{0};
+    // By their keys in the files. The mutex of `shard` guards them.
+    std::vector<std::pair<File*, uint64_t>> entries = {};
+  };
+  struct Shard {
+    Mutex mutex;                             // after the cache's; a thread holds at most one
+    Slot* open GUARDED_BY(mutex) = nullptr;  // is being filled, and has a pin for that
+    size_t openUsedBytes GUARDED_BY(mutex) = 0;
+    std::vector<Slot*> dirty GUARDED_BY(mutex);  // used since they were made lazy; the oldest first
   };
 
+  Shard& nextShard();
   void drop(File& file);
   void updateLimit();
   void discardFree();
   void checkSome();
-
-  // These need the mutex.
-  Block pinned(Slot& slot, FileRange range, std::byte* memory);
-  bool openSegment(const File& file);
-  void closeSegment();
-  bool addSlots();
-  bool evictFor(const File& file);
-  void shrink();
-  void retire(Slot& slot);
-  void lose(Slot& slot);
-  bool isInUse(const Slot& slot) const { return slot.list == &recent_ || slot.list == &main_; }
-  void moveTo(Slots& list, Slot& slot);
-  void updateUsedBytes();
   size_t recentMax() const;
   static Slot* firstUnpinned(const Slots& list);
 
+  std::optional<Block> reserveInOpenSegment(File& file, FileRange range);
+  void countMiss(File& file, uint64_t bytes);  // needs the mutex of the file's shard
+  Block pinned(Shard& shard, Slot& slot, FileRange range, std::byte* memory) REQUIRES(shard.mutex);
+  static void closeSegment(Shard& shard) REQUIRES(shard.mutex);
+  static void makeIdleLazy(Shard& shard, size_t dirtyMax);
+
+  bool openSegment(const File& file) REQUIRES(mutex_);
+  bool addSlots() REQUIRES(mutex_);
+  Slot* leastRecentlyUsed() REQUIRES(mutex_);
+  bool evict(uint64_t passesBeganAt) REQUIRES(mutex_);
+  void shrink() REQUIRES(mutex_);
+  void retire(Slot& slot) REQUIRES(mutex_);
+  bool retireIfEmpty(Slot& slot) REQUIRES(mutex_);
+  void lose(Slot& slot) REQUIRES(mutex_);
+  bool isInUse(const Slot& slot) const REQUIRES(mutex_) {
+    return slot.list == &recent_ || slot.list == &main_;
+  }
+  void moveTo(Slots& list, Slot& slot, uint64_t time) REQUIRES(mutex_);
+
   const std::string root_;
-  std::atomic<uint64_t> wantedBytes_{0}, limitBytes_{0}, usedBytes_{0}, reclaimedBytes_{0};
-  std::mutex mutex_;
-  std::deque<Slot> slots_;
-  Slots recent_;  // in the order of filling
-  Slots main_;    // the least recently used first
-  Slots free_;    // without entries, but still with memory
-  Slots empty_, discarding_;
-  std::deque<Slot*> dirty_;
-  std::atomic<bool> needsTrim_{false};  // false: dirty_ is within its limit
-  Slot* open_ = nullptr;                // is being filled, and has a pin for that
-  size_t openUsedBytes_ = 0;
-  uint64_t entries_ = 0;
-  uint64_t clock_ = 1;  // counts the bytes of hits and misses
-  uint64_t clockAtTick_ = 0, pausedAt_ = 0;
-  uint32_t idleTicks_ = 0;
-  size_t hand_ = 0;  // of checkSome()
+  std::atomic<uint64_t> wantedBytes_{0}, limitBytes_{0}, reclaimedBytes_{0};
+  std::atomic<uint64_t> segmentsInUse_{0}, entries_{0}, filesCreated_{0};
+  std::atomic<uint64_t> clock_{1};  // counts the bytes of hits and misses
+  Stripes<Shard> shards_;
+
+  Mutex mutex_;
+  std::deque<Slot> slots_ GUARDED_BY(mutex_);
+  Slots recent_ GUARDED_BY(mutex_);  // in the order of filling
+  Slots main_ GUARDED_BY(mutex_);    // by their last use that leastRecentlyUsed() has seen
+  Slots free_ GUARDED_BY(mutex_);    // without entries, but still with memory
+  Slots empty_ GUARDED_BY(mutex_);
+  Slots discarding_ GUARDED_BY(mutex_);
+  uint64_t clockAtTick_ GUARDED_BY(mutex_) = 0;
+  uint64_t pausedAt_ GUARDED_BY(mutex_) = 0;
+  uint32_t idleTicks_ GUARDED_BY(mutex_) = 0;
+  size_t hand_ GUARDED_BY(mutex_) = 0;  // of checkSome()
 };
 
 }  // namespace trainfs::client

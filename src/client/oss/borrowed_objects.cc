@@ -43,12 +43,12 @@ void BorrowedObjects::giveBack(uint16_t mdt) {
 }
 
 size_t BorrowedObjects::ostsHere() const {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   return std::ranges::count_if(osts_, [](auto& entry) { return entry.second.isHere; });
 }
 
 bool BorrowedObjects::isHere(ChainId chain) const {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   return lends(chain);
 }
 
@@ -74,7 +74,7 @@ bool BorrowedObjects::read(const ObjectExtent& extent, std::span<std::byte> into
 std::shared_ptr<const BorrowedObject> BorrowedObjects::find(const ObjectExtent& extent,
                                                             uint32_t* ost) {
   {
-    std::shared_lock lock(mutex_);
+    const auto lock = mutex_.share();
     auto found = objects_.find(extent.object);
     if (found != objects_.end() && found->second.object) {
       found->second.used.store(now(), std::memory_order_relaxed);
@@ -144,7 +144,7 @@ void BorrowedObjects::step() {
 void BorrowedObjects::lookAround() {
   std::map<uint32_t, Ost> osts;
   {
-    std::shared_lock lock(mutex_);
+    const auto lock = mutex_.share();
     osts = osts_;
   }
   for (auto& [index, ost] : osts) {
@@ -161,7 +161,7 @@ void BorrowedObjects::borrow(const ObjectId& id) {
   Ost ost;
   uint64_t returns;
   {
-    std::shared_lock lock(mutex_);
+    const auto lock = mutex_.share();
     auto found = objects_.find(id);
     if (found == objects_.end()) return;  // given back meanwhile
     index = found->second.ost;

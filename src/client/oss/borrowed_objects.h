@@ -11,12 +11,12 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <shared_mutex>
 #include <span>
 #include <string>
 #include <unordered_map>
 
 #include "client/base/alarms.h"
+#include "client/base/striped_mutex.h"
 #include "client/oss/borrowed_object.h"
 #include "client/oss/data_client.h"
 #include "client/oss/request_router.h"
@@ -99,7 +99,7 @@ class BorrowedObjects {
   const SessionOf sessionOf_;
   const ReplicaTable& replicas_;
   const BulkKeys& keys_;
-  mutable std::shared_mutex mutex_;  // guards what follows, down to the blank line
+  mutable StripedMutex mutex_;  // guards what follows, down to the blank line
   std::unordered_map<ObjectId, Entry> objects_;
   std::map<uint32_t, Ost> osts_;  // by index
   std::deque<ObjectId> wanted_;

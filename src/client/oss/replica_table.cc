@@ -119,7 +119,7 @@ void ReplicaTable::measureDistances() {
 }
 
 ReplicaTable::Distance ReplicaTable::distanceTo(uint32_t ost) const {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   auto found = osts_.find(ost);
   return found == osts_.end() ? Distance::kFar : found->second.distance;
 }
@@ -130,13 +130,13 @@ bool ReplicaTable::isLost(uint16_t mdt, const Chain& chain) {
 }
 
 bool ReplicaTable::isLost(uint16_t mdt, ChainId chain) const {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   auto found = chains_.find(chain.value);
   return found != chains_.end() && isLost(mdt, found->second);
 }
 
 bool ReplicaTable::isDown(uint16_t mdt, ChainId chain) const {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   auto found = chains_.find(chain.value);
   if (found == chains_.end()) return false;
   for (uint32_t i = 0; i < found->second.serving; ++i)
@@ -145,7 +145,7 @@ bool ReplicaTable::isDown(uint16_t mdt, ChainId chain) const {
 }
 
 ReplicaTable::Serving ReplicaTable::serving(ChainId chain) const {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   auto found = chains_.find(chain.value);
   if (found == chains_.end()) return {};
   Serving serving{.epoch = found->second.route.head().epoch, .count = found->second.serving};
@@ -157,7 +157,7 @@ std::vector<CopyPlace> ReplicaTable::servingCopies(uint16_t mdt, ChainId chain) 
   const Serving members =
       isReplicated(chain) ? serving(chain) : Serving{.count = 1, .osts = {chain.value}};
   std::vector<CopyPlace> copies;
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   for (uint32_t i = 0; i < members.count; ++i) {
     const auto found = osts_.find(members.osts[i]);
     if (found != osts_.end() && found->second.in(mdt).active)
@@ -177,7 +177,7 @@ ReplicaTable::Members ReplicaTable::readable(uint16_t mdt, const Chain& chain) {
 // ---- Choosing a member ----
 
 std::optional<std::chrono::milliseconds> ReplicaTable::choose(Request& request, TimePoint now) {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   auto found = chains_.find(request.chain.value);
   if (found == chains_.end()) return kRowWait;
   request.replica.route = &found->second.route;
@@ -286,7 +286,7 @@ bool ReplicaTable::prefersHead(const ObjectId& object, TimePoint now) const {
 // ---- Moving a read ----
 
 ReplicaTable::Alternative ReplicaTable::alternative(const Request& request) const {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   const Chain& chain = chains_.at(request.chain.value);
   Members others = readable(request.mdt, chain);
   const bool sameEpoch = request.replica.membersEpoch == chain.route.head().epoch;
@@ -313,7 +313,7 @@ bool ReplicaTable::leave(Request& request, ReadMove reason, TimePoint now) {
     spdlog::info("OST{:04x}: a read failed or was slow ({}); reading other copies for now",
                  request.ost, kReadMoveNames[static_cast<size_t>(reason)]);
 
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   const Chain& chain = chains_.at(request.chain.value);
   const Members all = readable(request.mdt, chain);
   const bool sameEpoch = state.membersEpoch == chain.route.head().epoch;
@@ -324,7 +324,7 @@ bool ReplicaTable::leave(Request& request, ReadMove reason, TimePoint now) {
 }
 
 void ReplicaTable::noteLatency(uint32_t ost, std::chrono::nanoseconds latency) {
-  std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   if (auto found = osts_.find(ost); found != osts_.end()) found->second.health.noteLatency(latency);
 }
 

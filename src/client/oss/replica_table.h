@@ -8,11 +8,11 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <shared_mutex>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
+#include "client/base/striped_mutex.h"
 #include "client/oss/data_request.h"
 #include "client/oss/ost_health.h"
 #include "trainfs/protocol/cluster_map.h"
@@ -125,7 +125,7 @@ class ReplicaTable {
   const uint64_t salt_;  // clients on different nodes choose differently among equal members
   Statistics* const statistics_;
 
-  mutable std::shared_mutex mutex_;  // guards the two maps, whose entries are never removed
+  mutable StripedMutex mutex_;  // guards the two maps, whose entries are never removed
   std::unordered_map<uint32_t, Ost> osts_;
   std::unordered_map<uint32_t, Chain> chains_;
 

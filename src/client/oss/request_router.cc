@@ -195,7 +195,7 @@ void RequestRouter::setRemoved(uint16_t mdt, std::vector<InodeId> inodes) {
 
 bool RequestRouter::isRemoved(InodeId inode) const {
   if (!anyRemoved_.load(std::memory_order_acquire)) return false;
-  std::lock_guard lock(sessionMutex_);
+  const auto lock = sessionMutex_.share();
   return removed_.contains(inode);
 }
 
@@ -215,7 +215,7 @@ void RequestRouter::onStaleSession(std::function<void()> callback) {
 }
 
 std::optional<Session> RequestRouter::session(uint16_t mdt) const {
-  std::lock_guard lock(sessionMutex_);
+  const auto lock = sessionMutex_.share();
   auto found = sessions_.find(mdt);
   return found == sessions_.end() ? std::nullopt : std::optional(found->second);
 }
@@ -235,26 +235,26 @@ void RequestRouter::staleSession(Session session) {
 }
 
 uint32_t RequestRouter::portCount(uint16_t mdt, ChainId chain) const {
-  std::shared_lock lock(endpointsMutex_);
+  const auto lock = endpointsMutex_.share();
   auto found = endpoints_.find({mdt, chain.value});
   return found == endpoints_.end() ? 0 : found->second.ports.size();
 }
 
 bool RequestRouter::isDown(uint16_t mdt, ChainId chain) const {
   if (isReplicated(chain)) return replicas_.isDown(mdt, chain);
-  std::shared_lock lock(endpointsMutex_);
+  const auto lock = endpointsMutex_.share();
   return down_.contains({mdt, chain.value});
 }
 
 bool RequestRouter::isLost(const Request& request) const {
   if (!anyLost()) return false;
   if (isReplicated(request.chain)) return replicas_.isLost(request.mdt, request.chain);
-  std::shared_lock lock(endpointsMutex_);
+  const auto lock = endpointsMutex_.share();
   return lost_.contains({request.mdt, request.chain.value});
 }
 
 std::set<RequestRouter::EndpointKey> RequestRouter::lostOsts() const {
-  std::shared_lock lock(endpointsMutex_);
+  const auto lock = endpointsMutex_.share();
   return lost_;
 }
 
@@ -330,7 +330,7 @@ uint32_t RequestRouter::leastBusyWorker(const Request& request) {
 // over more threads, the least busy of all lanes. Null if the OST's ports have changed.
 OssChannel* RequestRouter::choose(const Request& request) {
   uint32_t first = spreadsPorts() ? 0 : leastBusyWorker(request) * options_.lanesPerWorker;
-  std::shared_lock lock(endpointsMutex_);
+  auto lock = endpointsMutex_.share();
   const Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
   if (endpoint.ports.size() != request.portCount) return nullptr;
   uint32_t end = spreadsPorts() ? lanes() : first + options_.lanesPerWorker;
@@ -437,7 +437,7 @@ void RequestRouter::fence(const std::vector<ObjectRef>& objects, std::function<v
 
 // Nothing while the OST is down, because the map then may lack its further addresses.
 std::optional<uint32_t> RequestRouter::lanesInUse(const Request& request) const {
-  const std::shared_lock lock(endpointsMutex_);
+  const auto lock = endpointsMutex_.share();
   const EndpointKey key{request.mdt, request.ost};
   const auto found = endpoints_.find(key);
   if (found == endpoints_.end() || down_.contains(key) || lost_.contains(key)) return std::nullopt;

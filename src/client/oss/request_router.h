@@ -9,13 +9,13 @@
 #include <memory>
 #include <mutex>
 #include <set>
-#include <shared_mutex>
 #include <string>
 #include <tuple>
 #include <unordered_set>
 #include <utility>
 #include <vector>
 
+#include "client/base/striped_mutex.h"
 #include "client/oss/connection/oss_channel.h"
 #include "client/oss/data_request.h"
 #include "client/oss/replica_table.h"
@@ -144,7 +144,7 @@ class RequestRouter {
   std::atomic<bool> changeUnanswered_{false};
   mutable std::atomic<bool> sealed_{false};  // isSettled() has promised that no change is sent
 
-  mutable std::shared_mutex endpointsMutex_;
+  mutable StripedMutex endpointsMutex_;
   std::map<EndpointKey, Endpoint> endpoints_;  // an OST that left the map stays
   std::set<EndpointKey> down_, lost_;
   // By hosts and ports, so the OSTs of one OSS share an entry.
@@ -162,7 +162,7 @@ class RequestRouter {
   size_t sweepAt_ = 0;  // size of shared_ at which expired entries are removed
   TimePoint nextRefusalReport_;
 
-  mutable std::mutex sessionMutex_;
+  mutable StripedMutex sessionMutex_;
   std::map<uint16_t, Session> sessions_;  // by MDT
   std::set<uint64_t> reportedStale_;      // sessions
   std::function<void()> onStaleSession_;

@@ -3,15 +3,15 @@
 #include <vector>
 
 #include "client/cache/inodes.h"
-#include "client/prefetch/small_file_cache.h"
+#include "client/prefetch/small_files.h"
 
 namespace trainfs::client {
 
-static_assert(EpochTracker::kUnreadBytesMax <= SmallFileCache::kBytesMax);
-static_assert(EpochTracker::kFileBytesLeast >= SmallFileCache::kFileBytesLeast);
+static_assert(EpochTracker::kUnreadBytesMax <= SmallBuffers::kBytesMax);
+static_assert(EpochTracker::kFileBytesLeast >= SmallBuffers::kFileBytesLeast);
 
 void EpochAhead::read(InodeId directory, InodeId file, uint64_t bytes) {
-  if (bytes > SmallFileCache::kFileBytesLimit) return;
+  if (bytes > SmallBuffers::kFileBytesMax) return;
   const auto inode = inodes_.find(directory);
   const EpochTracker::Read read{.parent = inodes_.parentOf(directory),
                                 .directory = directory,
@@ -24,14 +24,14 @@ void EpochAhead::read(InodeId directory, InodeId file, uint64_t bytes) {
           [this](InodeId id) {
             return inodes_.entries().inodesOf(id, EpochTracker::kFilesMax / 2);
           },
-      .bytesOf = [this](InodeId id) { return cache_.bytesToPrefetch(id); }};
+      .bytesOf = [this](InodeId id) { return files_.bytesToPrefetch(id); }};
   MutexLock lock(mutex_);
   if (!tracker_.note(read) || *batches_ >= kBatchesInFlightMax) return;
   const auto files = tracker_.take(read, source);
   if (files.empty()) return;
   ++*batches_;
   lock.unlock();
-  cache_.prefetch(files, {nullptr, [batches = batches_](void*) { --*batches; }});
+  files_.prefetch(files, {nullptr, [batches = batches_](void*) { --*batches; }});
 }
 
 void EpochAhead::tick() {

@@ -1,4 +1,4 @@
-// Names the remaining small files of an epoch that EpochTracker has recognised to SmallFileCache,
+// Names the remaining small files of an epoch that EpochTracker has recognised to SmallFiles,
 // in batches. The entry table supplies the files, so this sends no MDS request. Thread-safe; no
 // caller waits for a batch.
 #pragma once
@@ -14,11 +14,11 @@
 namespace trainfs::client {
 
 class Inodes;
-class SmallFileCache;
+class SmallFiles;
 
 class EpochAhead {
  public:
-  EpochAhead(Inodes& inodes, SmallFileCache& cache) : inodes_(inodes), cache_(cache) {}
+  EpochAhead(Inodes& inodes, SmallFiles& files) : inodes_(inodes), files_(files) {}
 
   // A process has read the whole file.
   void read(InodeId directory, InodeId file, uint64_t bytes);
@@ -29,10 +29,10 @@ class EpochAhead {
   static constexpr uint32_t kBatchesInFlightMax = 2;
 
   Inodes& inodes_;
-  SmallFileCache& cache_;
+  SmallFiles& files_;
   const std::shared_ptr<std::atomic<uint32_t>> batches_ =
       std::make_shared<std::atomic<uint32_t>>(0);
-  Mutex mutex_;  // before the locks of Inodes and of the cache
+  Mutex mutex_;  // before the locks of Inodes and of ReadAhead
   EpochTracker tracker_ GUARDED_BY(mutex_);
 };
 

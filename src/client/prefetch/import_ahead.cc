@@ -30,7 +30,7 @@ void ImportAhead::missed(InodeId directory, std::string_view name) {
     const auto compiled = std::ranges::find(package.entries, "__pycache__", &DirEntry::name);
     if (compiled == package.entries.end() || !S_ISDIR(compiled->node.attributes.mode)) return;
     list(compiled->node.attributes.inode, [this, suffix](const DirPage& page) {
-      if (readAhead_.isOn()) cache_.prefetch(chooseModules(page, suffix));
+      if (readAhead_.isOn()) files_.prefetch(chooseModules(page, suffix));
     });
   });
 }
@@ -53,7 +53,7 @@ std::vector<InodeId> ImportAhead::chooseModules(const DirPage& page, std::string
   const MutexLock lock(mutex_);
   uint64_t unreadBytes = 0;
   for (auto file = unread_.begin(); file != unread_.end();) {
-    const bool isUnread = cache_.contains(file->first);
+    const bool isUnread = files_.isUnread(file->first);
     (isUnread ? unreadBytes : readBytes_) += file->second;
     file = isUnread ? std::next(file) : unread_.erase(file);
   }
@@ -63,8 +63,8 @@ std::vector<InodeId> ImportAhead::chooseModules(const DirPage& page, std::string
   for (const auto& entry : page.entries) {
     if (!entry.name.ends_with(suffix) || entry.name.starts_with("__init__.")) continue;
     const InodeId id = entry.node.attributes.inode;
-    const uint64_t bytes = cache_.bytesToPrefetch(id);
-    const uint64_t counted = std::max(bytes, SmallFileCache::kFileBytesLeast);
+    const uint64_t bytes = files_.bytesToPrefetch(id);
+    const uint64_t counted = std::max(bytes, SmallBuffers::kFileBytesLeast);
     if (bytes == 0 || unreadBytes + counted > limitBytes) continue;
     unreadBytes += counted;
     unread_[id] = counted;
@@ -73,12 +73,12 @@ std::vector<InodeId> ImportAhead::chooseModules(const DirPage& page, std::string
   return modules;
 }
 
-// Modules that the cache has just dropped unread must not count as read.
+// Modules that ReadAhead has just dropped unread must not count as read.
 void ImportAhead::tick() {
   const MutexLock lock(mutex_);
   packages_.clear();
   readBytes_ = 0;
-  std::erase_if(unread_, [this](const auto& file) { return !cache_.contains(file.first); });
+  std::erase_if(unread_, [this](const auto& file) { return !files_.isUnread(file.first); });
 }
 
 }  // namespace trainfs::client

@@ -14,13 +14,13 @@
 #include "client/prefetch/epoch_ahead.h"
 #include "client/prefetch/file_order.h"
 #include "client/prefetch/read_ahead.h"
-#include "client/prefetch/small_file_cache.h"
+#include "client/prefetch/small_files.h"
 
 namespace trainfs::client {
 
 class OpenAhead {
  public:
-  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, SmallFileCache& smallFiles)
+  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, SmallFiles& smallFiles)
       : mds_(mds), inodes_(inodes), data_(data), smallFiles_(smallFiles), epoch_(inodes, smallFiles) {}
 
   void read(Inode& inode, size_t bytes);  // a file counts once all of it is read
@@ -51,7 +51,7 @@ class OpenAhead {
   MdsClient& mds_;
   Inodes& inodes_;
   ReadAhead& data_;
-  SmallFileCache& smallFiles_;
+  SmallFiles& smallFiles_;
   EpochAhead epoch_;
   std::mutex mutex_;
   std::list<Directory> directories_;  // the last one used comes first

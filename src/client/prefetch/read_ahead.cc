@@ -76,7 +76,7 @@ ReadAhead::File* ReadAhead::fileOf(Shard& shard, const InodePtr& inode) {
   if (inode->hints.retained && inode->hints.retained->version != *version)
     inode->hints.retained.reset();
   auto& file = shard.known[inode->id];
-  if (!file || file->version != *version)
+  if (!file || file->inode != inode || file->version != *version)
     file = std::make_unique<File>(File{shard, inode, *version});
   return file.get();
 }
@@ -107,7 +107,8 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
   const FileRange range{offset, into.size()};
   Pieces fresh;
   std::shared_ptr<void> waiter;  // answers when the last piece lets go of it
-  if (reader != Reader::kDirect && (isOn() || cache_->isOn()) && !below_->contains(inode->id)) {
+  std::shared_ptr<RetainedData> retained;
+  if (reader != Reader::kDirect && (isOn() || cache_->isOn())) {
     const auto reach = reachOf(*inode, range, reader);
     const bool whole = isWholeFile(*inode, range);  // most files are read once, like that
     Shard& shard = shardOf(inode->id);
@@ -116,7 +117,7 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
     if (file != nullptr) {
       file->fillsPages = reader == Reader::kCached;
       file->hasRetainingReader |= retain;
-      file->retains = file->shouldRetain(range, reader) && cache_->isOn();
+      file->retains = file->shouldRetain(range, reader) && cache_->isOn() && !file->hasWhole();
     }
     if (auto sources = file != nullptr ? plan(*file, range, reach, fresh) : std::nullopt) {
       waiter.reset(this, [=, this, sources = *sources](void*) {
@@ -125,11 +126,12 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
       for (const auto& piece : sources->pieces)
         if (!piece->arrived) piece->awaitedBy.push_back(waiter);
     }
+    retained = inode->hints.retained;
   }
   if (!waiter) readNow(inode, offset, into, std::move(answer), transfer);
   waiter.reset();
   for (const auto& piece : fresh) ask(inode, piece);
-  if (cache_->usedBytes() != 0) cache_->trim();
+  if (retained) MemoryCache::trim(retained->cached);
 }
 
 // Prefetching is decided under the same lock as the read. Otherwise the next read could come in
@@ -139,7 +141,9 @@ std::optional<ReadAhead::Sources> ReadAhead::plan(File& file, FileRange range,
   const uint64_t sizeBytes = file.version.sizeBytes;
   Sources sources{within(range, {0, sizeBytes})};
   if (sources.range.lengthBytes == 0) return std::nullopt;
+  const bool hadWhole = file.hasWhole();
   const auto gaps = take(file, sources);
+  if (hadWhole) return sources;  // nothing is left to prefetch
   const bool complete = std::ranges::all_of(
       gaps, [&](FileRange gap) { return completeSources(file, gap, sources, fresh); });
   reach.again = file.retains && !gaps.empty();
@@ -231,7 +235,7 @@ void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::b
 // ---- fetching ----
 
 void ReadAhead::fetch(const InodePtr& inode, Expected expected) {
-  if (!reads_.mayRead(inode->id) || below_->contains(inode->id)) return;
+  if (!reads_.mayRead(inode->id)) return;
   Pieces fresh;
   {
     Shard& shard = shardOf(inode->id);
@@ -239,6 +243,27 @@ void ReadAhead::fetch(const InodePtr& inode, Expected expected) {
     if (File* file = fileOf(shard, inode)) prefetch(*file, expected, fresh);
   }
   for (const auto& piece : fresh) ask(inode, piece);
+}
+
+void ReadAhead::fetchWhole(std::span<const InodePtr> files, const std::shared_ptr<void>& inFlight) {
+  std::vector<DataSource::Request> requests;
+  for (const auto& inode : files) {
+    Shard& shard = shardOf(inode->id);
+    const MutexLock lock(shard.mutex);
+    File* file = fileOf(shard, inode);
+    const auto piece = file != nullptr ? newWholePiece(*file) : nullptr;
+    if (!piece) continue;
+    piece->awaitedBy.push_back(inFlight);
+    requests.push_back(requestFor(inode, piece));
+  }
+  if (!requests.empty()) below_->readBatch(std::move(requests));
+}
+
+bool ReadAhead::hasWhole(InodeId inode) {
+  Shard& shard = shardOf(inode);
+  const MutexLock lock(shard.mutex);
+  const auto file = shard.known.find(inode);
+  return file != shard.known.end() && file->second->hasWhole();
 }
 
 void ReadAhead::prefetch(File& file, Expected expected, Pieces& fresh) {
@@ -263,7 +288,6 @@ void ReadAhead::prefetch(File& file, Expected expected, Pieces& fresh) {
 
 // For a first part of the range. Null: there is no memory.
 ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUsePool, bool ahead) {
-  file.shard.mutex.assertHeld();
   range.lengthBytes = std::min(range.lengthBytes, kPieceBytes);
   auto& retained = file.inode->hints.retained;
   if (file.retains && !retained) retained = std::make_shared<RetainedData>(file.version, cache_);
@@ -281,21 +305,46 @@ ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUse
   auto takeBuffer = [&] { return file.fillsPages ? buffers_->take() : buffers_->takeShifted(); };
   piece->transfer =
       std::make_shared<Transfer>(block ? block->memory : takeBuffer(), std::move(place));
-  piece->memory = piece->transfer->memory();
-  piece->request = file.window.send(ReadWindow::Clock::now());
-  piece->round = file.shard.rounds;
   piece->ahead = ahead;
-  if (ahead || block) file.pieces[piece->range().endBytes()] = piece;
-  file.shard.underWay[piece] = file.inode;
+  start(file, piece);
   return piece;
 }
 
-void ReadAhead::ask(const InodePtr& inode, const PiecePtr& piece) {
+// Null: the file is empty or has pieces, or there is no memory.
+ReadAhead::PiecePtr ReadAhead::newWholePiece(File& file) {
+  const uint64_t bytes = file.version.sizeBytes;
+  auto transfer = bytes != 0 && file.pieces.empty() ? smallBuffers_.take(bytes) : nullptr;
+  if (!transfer) return nullptr;
+  auto piece = std::make_shared<Piece>();
+  piece->block.range = {0, bytes};
+  piece->transfer = std::move(transfer);
+  piece->ahead = piece->isWhole = true;
+  piece->wantedBytes = bytes;
+  statistics_.bytesReadAhead += bytes;
+  start(file, piece);
+  return piece;
+}
+
+void ReadAhead::start(File& file, const PiecePtr& piece) {
+  file.shard.mutex.assertHeld();
+  piece->memory = piece->transfer->memory();
+  piece->request = file.window.send(ReadWindow::Clock::now());
+  piece->round = file.shard.rounds;
+  if (piece->ahead || piece->retained) file.pieces[piece->range().endBytes()] = piece;
+  file.shard.underWay[piece] = file.inode;
+}
+
+DataSource::Request ReadAhead::requestFor(const InodePtr& inode, const PiecePtr& piece) {
   const FileRange range = piece->range();
   auto done = [this, id = inode->id, piece, range](Result<size_t> bytes) {
     arrived(id, piece, bytes && *bytes == range.lengthBytes);
   };
-  readBelow(inode, range.offsetBytes, {piece->memory, range.lengthBytes}, done, piece->transfer);
+  return {inode, range.offsetBytes, {piece->memory, range.lengthBytes}, done, piece->transfer};
+}
+
+void ReadAhead::ask(const InodePtr& inode, const PiecePtr& piece) {
+  auto request = requestFor(inode, piece);
+  readBelow(inode, request.offsetBytes, request.into, std::move(request.answer), request.transfer);
 }
 
 void ReadAhead::arrived(InodeId inode, const PiecePtr& piece, bool good) {
@@ -310,9 +359,12 @@ void ReadAhead::arrived(InodeId inode, const PiecePtr& piece, bool good) {
   const auto file = shard.known.find(inode);
   if (file != shard.known.end() && good && piece->range().lengthBytes == kPieceBytes)
     file->second->window.arrive(piece->request, kPieceBytes, ReadWindow::Clock::now());
-  if (!piece->retained) return;
-  if (good) cache_->insert(piece->retained->cached, piece->block);
-  reportMemoryCache();
+  if (piece->retained) {
+    if (good) cache_->insert(piece->retained->cached, piece->block);
+    reportMemoryCache();
+  } else if (!piece->isWhole) {
+    return;
+  }
   if (file == shard.known.end() || (good && !piece->isSpent())) return;
   auto& pieces = file->second->pieces;
   if (auto at = pieces.find(piece->range().endBytes()); at != pieces.end() && at->second == piece)
@@ -324,11 +376,13 @@ void ReadAhead::arrived(InodeId inode, const PiecePtr& piece, bool good) {
 void ReadAhead::drop(InodeId inode) {
   Shard& shard = shardOf(inode);
   const MutexLock lock(shard.mutex);
-  shard.known.erase(inode);
+  const auto file = shard.known.find(inode);
+  if (file != shard.known.end() && !file->second->hasWhole()) shard.known.erase(file);
 }
 
 void ReadAhead::dropOld() {
   for (auto& shard : shards_) dropOld(shard);
+  smallBuffers_.trim();
   cache_->tick();
   reportMemoryCache();
 }
@@ -338,7 +392,7 @@ void ReadAhead::dropOld(Shard& shard) {
   std::vector<std::pair<PiecePtr, InodePtr>> late;
   {
     const MutexLock lock(shard.mutex);
-    auto isOld = [now = shard.rounds++](const PiecePtr& piece) { return piece->round < now; };
+    auto isOld = [now = shard.rounds++](const PiecePtr& piece) { return piece->isOldIn(now); };
     for (const auto& [piece, inode] : shard.underWay)
       if (isOld(piece)) late.emplace_back(piece, inode);
     for (auto at = shard.known.begin(); at != shard.known.end();) {

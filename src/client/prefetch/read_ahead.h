@@ -1,5 +1,5 @@
 // Serves reads from the client's memory, and fetches what will be read next: sequential runs,
-// records at equal distances, and other files (OpenAhead). Thread-safe; no call waits.
+// records at equal distances, and the files that prefetchers name. Thread-safe; no call waits.
 //
 // Data in flight and prefetched data that is still unread are *pieces*. A piece of a file that a
 // reader wants retained is in the memory cache and stays there. Any other piece is given once.
@@ -20,6 +20,7 @@
 #include "client/file/io/file_reads.h"
 #include "client/prefetch/read_pattern.h"
 #include "client/prefetch/read_window.h"
+#include "client/prefetch/small_buffers.h"
 #include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
@@ -30,6 +31,8 @@ class ReadAhead {
  public:
   // The most that the kernel should read ahead by itself. It reads as much around each page fault.
   static constexpr uint64_t kKernelWindowBytes = 128 * kKiB;
+  // Calls of dropOld() that a piece from fetchWhole() outlasts. Other pieces outlast one.
+  static constexpr uint64_t kWholeRounds = 12;
 
   ReadAhead(FileReads& reads, Coherence& coherence, Statistics& statistics);
   ~ReadAhead();
@@ -56,8 +59,14 @@ class ReadAhead {
             Answer<Parts> answer, const TransferPtr& transfer = {}, bool retain = false);
   // Prefetches what is missing of the range, as far as the limit of pieces allows.
   void fetch(const InodePtr& inode, Expected expected);
+  // Prefetches each file that has no piece yet as one piece, as far as SmallBuffers allows. The
+  // requests form one batch. `inFlight` is released when all of them have arrived or failed.
+  void fetchWhole(std::span<const InodePtr> files, const std::shared_ptr<void>& inFlight);
+  bool hasWhole(InodeId inode);  // such a piece is in flight, or not read completely
+  bool mayRead(InodeId inode) const { return reads_.mayRead(inode); }
 
-  void drop(InodeId inode);  // it has been closed; the memory cache keeps its data
+  // The file has been closed. The memory cache keeps its data, and a piece from fetchWhole() stays.
+  void drop(InodeId inode);
   // Drops the patterns of idle readers, and the pieces that existed at the last call. Call it every 5 s.
   void dropOld();
 
@@ -99,12 +108,15 @@ class ReadAhead {
   bool completeSources(File& file, FileRange gap, Sources& sources, Pieces& fresh);
   void prefetch(File& file, Expected expected, Pieces& fresh);
   PiecePtr newPiece(File& file, FileRange range, bool mayUsePool, bool ahead);
+  PiecePtr newWholePiece(File& file);
+  void start(File& file, const PiecePtr& piece);
 
   bool give(const Sources& sources, const Answer<Parts>& answer);
   void readNow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
                Answer<Parts> answer, const TransferPtr& transfer);
   void readBelow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
                  Answer<size_t> answer, const TransferPtr& transfer);
+  DataSource::Request requestFor(const InodePtr& inode, const PiecePtr& piece);
   void ask(const InodePtr& inode, const PiecePtr& piece);
   void arrived(InodeId inode, const PiecePtr& piece, bool good);
   void dropOld(Shard& shard);
@@ -118,6 +130,7 @@ class ReadAhead {
   const std::shared_ptr<MemoryCache> cache_;
   const std::shared_ptr<BufferPool> buffers_ =
       std::make_shared<BufferPool>(kPieceBytes + BufferPool::kShiftBytes);
+  SmallBuffers smallBuffers_;
   // Pieces that count towards piecesMax() and still have their memory, wherever they are.
   const std::shared_ptr<std::atomic<uint64_t>> pieces_ = std::make_shared<std::atomic<uint64_t>>(0);
   std::array<Shard, kShards> shards_;

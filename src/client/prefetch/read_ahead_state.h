@@ -29,6 +29,7 @@ struct ReadAhead::Piece {
   ReadWindow::Request request;
   uint64_t round = 0;
   bool ahead = false;
+  bool isWhole = false;      // from fetchWhole()
   uint64_t wantedBytes = 0;  // it goes when so many more were read
   bool arrived = false, good = false;
   std::vector<std::shared_ptr<void>> awaitedBy;
@@ -36,6 +37,9 @@ struct ReadAhead::Piece {
   FileRange range() const { return block.range; }
   // Until the cache has it, other readers find it only as a piece.
   bool isSpent() const { return wantedBytes == 0 && (arrived || !retained); }
+  bool isOldIn(uint64_t now) const {
+    return round + (isWhole && arrived ? kWholeRounds : 1) <= now;
+  }
 };
 
 struct ReadAhead::File {
@@ -48,6 +52,8 @@ struct ReadAhead::File {
   ReadPattern pattern = {};
   ReadWindow window = {};
   std::map<uint64_t, PiecePtr> pieces = {};  // by their ends; they do not overlap
+
+  bool hasWhole() const { return !pieces.empty() && pieces.begin()->second->isWhole; }
 
   // Random page faults stay in the page cache alone: a second copy would only cost new memory.
   bool shouldRetain(FileRange range, Reader reader) const {

@@ -156,6 +156,11 @@ class Recorded {
     std::memcpy(to + sizeof first, from + sizeof first, sizeof(T) - sizeof first);
     std::atomic_ref(*reinterpret_cast<uint64_t*>(to)).store(first, std::memory_order_release);
   }
+  // Makes it a reserved record again.
+  void clear() {
+    std::atomic_ref(*reinterpret_cast<uint64_t*>(record_.get()))
+        .store(0, std::memory_order_release);
+  }
 
  private:
   friend class RecordFile;

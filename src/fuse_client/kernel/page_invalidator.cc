@@ -50,22 +50,25 @@ PageInvalidator::~PageInvalidator() {
 // ---- open files ----
 
 std::shared_ptr<PageUse> PageInvalidator::open(InodeId inode, bool& first) {
-  std::lock_guard lock(filesMutex_);
-  auto& file = files_[inode];
+  OpenFiles& shard = open_.of(inode);
+  const MutexLock lock(shard.mutex);
+  auto& file = shard.files[inode];
   first = file.handles++ == 0;
   if (first) file.use = std::make_shared<PageUse>();
   return file.use;
 }
 
 void PageInvalidator::close(InodeId inode) {
-  std::lock_guard lock(filesMutex_);
-  if (--files_.at(inode).handles == 0) files_.erase(inode);
+  OpenFiles& shard = open_.of(inode);
+  const MutexLock lock(shard.mutex);
+  if (--shard.files.at(inode).handles == 0) shard.files.erase(inode);
 }
 
 std::shared_ptr<PageUse> PageInvalidator::find(InodeId inode) {
-  std::lock_guard lock(filesMutex_);
-  const auto found = files_.find(inode);
-  return found == files_.end() ? nullptr : found->second.use;
+  OpenFiles& shard = open_.of(inode);
+  const MutexLock lock(shard.mutex);
+  const auto found = shard.files.find(inode);
+  return found == shard.files.end() ? nullptr : found->second.use;
 }
 
 // ---- tasks ----

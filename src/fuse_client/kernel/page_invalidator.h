@@ -15,8 +15,10 @@
 #include <unordered_map>
 
 #include "client/base/alarms.h"
+#include "client/base/striped_mutex.h"
 #include "fuse_client/kernel/page_use.h"
 #include "trainfs/base/descriptor.h"
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -67,6 +69,10 @@ class PageInvalidator {
     std::shared_ptr<PageUse> use;
     uint32_t handles = 0;
   };
+  struct OpenFiles {
+    Mutex mutex;  // after mutex_
+    std::unordered_map<InodeId, OpenFile> files GUARDED_BY(mutex);
+  };
 
   void add(Task task);
   void work(Worker& worker);
@@ -80,8 +86,7 @@ class PageInvalidator {
   const Kernel kernel_;
   Alarms completions_;
 
-  std::mutex filesMutex_;  // after mutex_
-  std::unordered_map<InodeId, OpenFile> files_;
+  Stripes<OpenFiles> open_;
 
   std::mutex mutex_;
   std::condition_variable hasTasks_, hasWork_;

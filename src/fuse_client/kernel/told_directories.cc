@@ -15,8 +15,14 @@ size_t hashOf(ToldDirectories::Name name) {
 
 void ToldDirectories::tell(Name name, InodeId inode) {
   auto hash = hashOf(name);
-  std::lock_guard lock(mutex_);
   auto& told = told_[hash % kPlaces];
+  {
+    // Most lookups change nothing: they are of files, or of directories that are known.
+    const auto shared = mutex_.share();
+    if (told.name == hash ? told.inode == inode : inode == kNoInode && !displaced_.contains(hash))
+      return;
+  }
+  std::lock_guard lock(mutex_);
   if (told.name != hash) {
     displaced_.erase(hash);
     if (inode != kNoInode) put({hash, inode});
@@ -44,14 +50,14 @@ void ToldDirectories::renamed(Name from, Name to, bool exchange) {
 
 bool ToldDirectories::isDirectory(Name name) {
   auto hash = hashOf(name);
-  std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   auto& told = told_[hash % kPlaces];
   return told.name == hash ? told.inode != kNoInode : displaced_.contains(hash);
 }
 
 InodeId ToldDirectories::find(Name name) {
   const auto hash = hashOf(name);
-  const std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   const auto& told = told_[hash % kPlaces];
   return told.name == hash ? told.inode : kNoInode;
 }

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <unordered_set>
 
+#include "client/base/striped_mutex.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
@@ -51,7 +52,7 @@ class ToldDirectories {
   Told take(size_t hash);
   void displace(size_t hash);
 
-  std::mutex mutex_;
+  StripedMutex mutex_;
   std::array<Told, kPlaces> told_;
   std::unordered_set<size_t> displaced_;  // hashes of names
 };

@@ -62,9 +62,9 @@ ssize_t RequestJournal::receive(int device, std::span<std::byte> buffer,
     initRequest_ = header.unique;
   }
   if (classOf(*spare) == RequestClass::kNoReply)
-    std::memset(start.data(), 0, sizeof(uint64_t));
+    spare.clear();
   else
-    add(header.unique, std::move(spare));
+    spare = add(header.unique, std::move(spare));
   return bytes;
 }
 
@@ -93,22 +93,29 @@ ssize_t RequestJournal::send(int device, std::span<const iovec> parts) {
   return bytes;
 }
 
-void RequestJournal::add(uint64_t request, Recorded<RequestRecord> record) {
+Recorded<RequestRecord> RequestJournal::add(uint64_t request, Recorded<RequestRecord> record) {
   Shard& shard = shardOf(request);
-  const std::lock_guard lock(shard.mutex);
+  const MutexLock lock(shard.mutex);
   shard.requests[request] = std::move(record);
+  if (shard.spares.empty()) return {};
+  auto spare = std::move(shard.spares.back());
+  shard.spares.pop_back();
+  return spare;
 }
 
 void RequestJournal::remove(uint64_t request) {
   Shard& shard = shardOf(request);
-  const std::lock_guard lock(shard.mutex);
-  shard.requests.erase(request);
+  const MutexLock lock(shard.mutex);
+  auto entry = shard.requests.extract(request);
+  if (!entry || shard.spares.size() == kShardSparesMax) return;
+  entry.mapped().clear();
+  shard.spares.push_back(std::move(entry.mapped()));
 }
 
 std::vector<RequestRecord> RequestJournal::all() {
   std::vector<RequestRecord> requests;
   for (Shard& shard : shards_) {
-    const std::lock_guard lock(shard.mutex);
+    const MutexLock lock(shard.mutex);
     for (const auto& [number, record] : shard.requests) requests.push_back(*record);
   }
   std::ranges::sort(requests, {}, [](const auto& request) { return headerOf(request).unique; });
@@ -118,7 +125,7 @@ std::vector<RequestRecord> RequestJournal::all() {
 std::set<uint64_t> RequestJournal::pending(RequestClass wanted) {
   std::set<uint64_t> requests;
   for (Shard& shard : shards_) {
-    const std::lock_guard lock(shard.mutex);
+    const MutexLock lock(shard.mutex);
     for (const auto& [number, record] : shard.requests)
       if (classOf(*record) == wanted) requests.insert(number);
   }

@@ -9,7 +9,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <set>
 #include <span>
 #include <unordered_map>
@@ -18,6 +17,7 @@
 #include "fuse_client/restart/gate.h"
 #include "fuse_client/restart/mount_records.h"
 #include "fuse_client/restart/request_class.h"
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -56,15 +56,18 @@ class RequestJournal {
   Settled settle(int device, const Policy& policy);
 
  private:
-  static constexpr size_t kShards = 16;
+  static constexpr size_t kShards = 16, kShardSparesMax = 16;
   struct Shard {
-    std::mutex mutex;
-    std::unordered_map<uint64_t, Recorded<RequestRecord>> requests;
+    Mutex mutex;
+    std::unordered_map<uint64_t, Recorded<RequestRecord>> requests GUARDED_BY(mutex);
+    // Records are reused, because all requests would otherwise share the mutex of their table.
+    std::vector<Recorded<RequestRecord>> spares GUARDED_BY(mutex);
   };
 
   // The kernel counts in steps of two.
   Shard& shardOf(uint64_t request) { return shards_.at(request / 2 % kShards); }
-  void add(uint64_t request, Recorded<RequestRecord> record);
+  // Returns a spare record, or an empty one.
+  Recorded<RequestRecord> add(uint64_t request, Recorded<RequestRecord> record);
   void remove(uint64_t request);
   std::vector<RequestRecord> all();
   void fail(int device, const RequestRecord& request);

@@ -1,6 +1,7 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <cstring>
@@ -24,6 +25,7 @@ using Ranges = std::vector<FileRange>;
 // Tests of eviction never touch the memory, so they can use a large cache.
 struct CacheUser {
   static constexpr uint64_t kLimitBytes = 512 * kMiB, kFileBytes = 16 * kMiB;
+  static constexpr uint64_t kShardedBytes = 3 * kGiB;  // a limit with three shards
   std::shared_ptr<MemoryCache> cache = std::make_shared<MemoryCache>();
 
   CacheUser() { cache->setLimit(kLimitBytes); }
@@ -137,7 +139,8 @@ TEST_CASE("about half of a data set of twice the limit stays cached") {
   const bool shuffled = GENERATE(false, true);
   std::mt19937 random(1);
   const CacheUser user;
-  auto files = user.dataSet(2 * CacheUser::kLimitBytes);
+  user.cache->setLimit(GENERATE(as<uint64_t>(), CacheUser::kLimitBytes, CacheUser::kShardedBytes));
+  auto files = user.dataSet(2 * user.cache->limitBytes());
   user.epoch(files);
   for (int i = 0; i < 8; ++i) {
     if (shuffled) std::ranges::shuffle(files, random);
@@ -145,10 +148,47 @@ TEST_CASE("about half of a data set of twice the limit stays cached") {
   }
 }
 
+TEST_CASE("one file can fill a cache that has several shards") {
+  const CacheUser user;
+  user.cache->setLimit(CacheUser::kShardedBytes);
+  const FileRange all{0, CacheUser::kShardedBytes * 15 / 16};
+  CachedFile file(user.cache, all.lengthBytes);
+  user.read(file, all);
+  CHECK(user.read(file, all) == 0);
+}
+
+TEST_CASE("readers of different shards evict each other's segments and get only their own data") {
+  const CacheUser user;
+  user.cache->setLimit(CacheUser::kShardedBytes);
+  const auto files = user.dataSet(3 * CacheUser::kFileBytes);
+  user.cache->setLimit(5 * Segment::kBytes + kMiB);
+  std::atomic<int> wrong{0};
+  const auto readAll = [&](CachedFile& file, std::byte mark) {
+    for (uint64_t n = 0; n < 100; ++n) {
+      const FileRange range{n * kMiB % CacheUser::kFileBytes, kMiB};
+      for (const auto& block : user.find(file, range))
+        if (user.cache->secure(block) && *block.memory != mark) ++wrong;
+      if (const auto block = user.cache->reserve(file, range)) {
+        *block->memory = mark;
+        user.cache->insert(file, *block);
+      }
+      MemoryCache::trim(file);
+    }
+  };
+  std::vector<std::thread> readers;
+  readers.reserve(files.size());
+  for (const auto& file : files)
+    readers.emplace_back(readAll, std::ref(*file), static_cast<std::byte>(readers.size() + 1));
+  for (auto& reader : readers) reader.join();
+  CHECK(wrong == 0);
+  CHECK(user.cache->usedBytes() <= user.cache->limitBytes());
+}
+
 TEST_CASE("a new data set replaces one that is no longer read") {
   const CacheUser user;
-  const auto old = user.dataSet(CacheUser::kLimitBytes);
-  const auto files = user.dataSet(CacheUser::kLimitBytes / 2);
+  user.cache->setLimit(GENERATE(as<uint64_t>(), CacheUser::kLimitBytes, CacheUser::kShardedBytes));
+  const auto old = user.dataSet(user.cache->limitBytes());
+  const auto files = user.dataSet(user.cache->limitBytes() / 2);
   user.epoch(old);
   for (int i = 0; i < 3; ++i) user.epoch(files);
   CHECK(user.epoch(files) == 100);

@@ -297,6 +297,17 @@ struct JournalFixture {
   Recorded<RequestRecord> spare;
 };
 
+TEST_CASE_METHOD(JournalFixture, "a reused record counts only for its new request", "[restart]") {
+  for (uint64_t number = 2; number <= 100; number += 2) {
+    arrive(FUSE_LOOKUP, number);
+    fuse_out_header answered{.len = sizeof answered, .unique = number};
+    journal.send(ends.second.descriptor(), std::array{iovec{&answered, sizeof answered}});
+    replies();
+  }
+  arrive(FUSE_LOOKUP, 102);
+  CHECK(takeOver({}) == std::vector<uint64_t>{102});
+}
+
 TEST_CASE_METHOD(JournalFixture, "no mutation runs twice, and no request is left waiting",
                  "[restart]") {
   arrive(FUSE_LOOKUP, 2);

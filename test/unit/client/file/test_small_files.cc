@@ -1,24 +1,26 @@
-// What SmallFileCache fetches, when it may serve that, and what ImportAhead names to it.
+// Which small files ReadAhead fetches whole, when it may serve them, and which ImportAhead names.
 #include <catch2/generators/catch_generators.hpp>
 
 #include "client/disk_cache/disk_cache.h"
 #include "client/prefetch/import_ahead.h"
-#include "client/prefetch/small_file_cache.h"
+#include "client/prefetch/small_files.h"
 #include "lib/cpp/eventually.h"
 #include "lib/cpp/temp_dir.h"
 #include "unit/client/fakes/file_io_fixture.h"
 
-namespace trainfs::client::test::small_file_cache_test {
+namespace trainfs::client::test::small_files_test {
 
-struct SmallFiles : FileFixture {
+struct WholeFiles : FileFixture {
   static constexpr size_t kSizeBytes = 1000;
   Statistics statistics;
-  SmallFileCache cache{files.reads(), inodes, coherence, statistics};
+  ReadAhead ahead{files.reads(), coherence, statistics};
+  SmallFiles small{inodes, coherence, ahead};
   std::vector<InodePtr> held;
   std::string buffer = std::string(2 * kSizeBytes, '?');
-  Result<size_t> result = Errno(EINPROGRESS);
+  Result<std::string> result = Errno(EINPROGRESS);
 
-  SmallFiles() {
+  WholeFiles() {
+    ahead.setWindow(4 * kMiB);
     layout.components[0].exists = {true, true};
     tell();
   }
@@ -42,21 +44,24 @@ struct SmallFiles : FileFixture {
     }
     return ids;
   }
-  void begin(const InodePtr& file, const TransferPtr& transfer = {}) {
+  void begin(const InodePtr& file, const TransferPtr& transfer = {}, bool retain = false) {
     result = Errno(EINPROGRESS);
-    cache.read(
-        file, 0, std::as_writable_bytes(std::span(buffer)),
-        [this](Result<size_t> got) { result = got; }, transfer);
+    auto done = [this](Result<ReadAhead::Parts> parts) {
+      if (!parts) return;
+      std::string text;
+      for (const auto& part : *parts) text.append(static_cast<char*>(part.iov_base), part.iov_len);
+      result = text;
+    };
+    ahead.read(file, 0, std::as_writable_bytes(std::span(buffer)), ReadAhead::Reader::kUncached,
+               done, transfer, retain);
   }
-  bool hasRead(char letter) const {
-    return result && buffer.substr(0, *result) == std::string(kSizeBytes, letter);
-  }
+  bool hasRead(char letter) const { return result && *result == std::string(kSizeBytes, letter); }
 };
 
-TEST_CASE_METHOD(SmallFiles, "small files are fetched together and served once", "[client]") {
+TEST_CASE_METHOD(WholeFiles, "small files are fetched together and served once", "[client]") {
   const auto ids = addFiles(10);
-  cache.prefetch(ids);
-  cache.prefetch(ids);
+  small.prefetch(ids);
+  small.prefetch(ids);
   REQUIRE(script.asked() == Names{"read"});
   begin(held[0]);
   CHECK(!result.ok());
@@ -66,14 +71,17 @@ TEST_CASE_METHOD(SmallFiles, "small files are fetched together and served once",
   CHECK(hasRead('a'));
   CHECK(data.readPieces == ids.size());
   CHECK(statistics.bytesFoundAhead == 2 * kSizeBytes);
-  CHECK(!cache.contains(ids[1]));
-  for (uint32_t i = 0; i <= SmallFileCache::kTicksMax; ++i) cache.tick();
-  CHECK(!cache.contains(ids[2]));
+  CHECK(!small.isUnread(ids[1]));
+  ahead.drop(ids[2]);
+  for (uint64_t i = 0; i < ReadAhead::kWholeRounds; ++i) ahead.dropOld();
+  CHECK(small.isUnread(ids[2]));
+  ahead.dropOld();
+  CHECK(!small.isUnread(ids[2]));
 }
 
-TEST_CASE_METHOD(SmallFiles, "a prefetched file is not served if it may be stale", "[client]") {
+TEST_CASE_METHOD(WholeFiles, "a prefetched file is not served if it may be stale", "[client]") {
   const auto ids = addFiles(1);
-  cache.prefetch(ids);
+  small.prefetch(ids);
   if (GENERATE(false, true)) script.answerAll();
   SECTION("it was recalled and delegated again") {
     inodes.recall({{Kept::kData, ids[0]}});
@@ -83,15 +91,15 @@ TEST_CASE_METHOD(SmallFiles, "a prefetched file is not served if it may be stale
     coherence.forbid();
   }
   begin(held[0]);
-  if (data.readPieces == 1) script.answer("read");
+  if (script.asked().size() > 1) script.answer("read");  // the prefetch
   fill(ids[0], 'b');
   script.answerAll();
   CHECK(hasRead('b'));
   CHECK(statistics.bytesFoundAhead == 0);
 }
 
-TEST_CASE_METHOD(SmallFiles, "a reader does not depend on a prefetch that fails", "[client]") {
-  cache.prefetch(addFiles(1));
+TEST_CASE_METHOD(WholeFiles, "a reader does not depend on a prefetch that fails", "[client]") {
+  small.prefetch(addFiles(1));
   begin(held[0]);
   SECTION("with an error") {
     data.error = EIO;
@@ -99,8 +107,8 @@ TEST_CASE_METHOD(SmallFiles, "a reader does not depend on a prefetch that fails"
     data.error = 0;
   }
   SECTION("by being late") {
-    cache.tick();
-    cache.tick();
+    ahead.dropOld();
+    ahead.dropOld();
     CHECK(data.withdrawals == 1);
   }
   script.answerAll();
@@ -108,8 +116,8 @@ TEST_CASE_METHOD(SmallFiles, "a reader does not depend on a prefetch that fails"
   CHECK(statistics.bytesFoundAhead == 0);
 }
 
-TEST_CASE_METHOD(SmallFiles, "a prefetch leaves the memory of a withdrawn read alone", "[client]") {
-  cache.prefetch(addFiles(1));
+TEST_CASE_METHOD(WholeFiles, "a prefetch leaves the memory of a withdrawn read alone", "[client]") {
+  small.prefetch(addFiles(1));
   const auto transfer = std::make_shared<Transfer>(nullptr, nullptr);
   begin(held[0], transfer);
   files.reads().withdraw(held[0], *transfer);
@@ -117,51 +125,65 @@ TEST_CASE_METHOD(SmallFiles, "a prefetch leaves the memory of a withdrawn read a
   CHECK(buffer[0] == '?');
 }
 
-TEST_CASE_METHOD(SmallFiles, "a prefetched file is not read ahead a second time", "[client]") {
+TEST_CASE_METHOD(WholeFiles, "a prefetched file is not read ahead a second time", "[client]") {
   constexpr uint64_t kStepBytes = ReadAhead::kKernelWindowBytes, kFileBytes = 4 * kStepBytes;
-  ReadAhead readAhead(files.reads(), coherence, statistics);
-  readAhead.setWindow(4 * kMiB);
-  readAhead.setSource(cache);
   const auto ids = addFiles(1, kFileBytes);
   data.objects[{ids[0], layout.generation}].resize(kFileBytes);
-  cache.prefetch(ids);
+  small.prefetch(ids);
   script.answerAll();
   std::vector<std::byte> into(kStepBytes);
-  for (uint64_t offset = 0; offset < kFileBytes; offset += kStepBytes)
-    readAhead.read(held[0], offset, into, ReadAhead::Reader::kCached,
-                   [](const Result<ReadAhead::Parts>& parts) { CHECK(parts.ok()); });
+  const uint64_t first = GENERATE(0, 1);
+  for (uint64_t step = first; step < first + 4; ++step)
+    ahead.read(held[0], step % 4 * kStepBytes, into, ReadAhead::Reader::kCached,
+               [](const Result<ReadAhead::Parts>& parts) { CHECK(parts.ok()); });
   CHECK(statistics.bytesReadAhead == kFileBytes);
   CHECK(statistics.bytesFoundAhead == kFileBytes);
 }
 
-TEST_CASE_METHOD(SmallFiles, "prefetched files have a limit", "[client]") {
-  cache.prefetch(addFiles(1, SmallFileCache::kFileBytesLimit + 1));
+TEST_CASE_METHOD(WholeFiles, "prefetched files do not count as the memory cache", "[client]") {
+  ahead.setMemoryCache(GENERATE(0, 64) * kMiB);
+  const auto ids = addFiles(1);
+  auto inFlight = std::make_shared<int>();
+  small.prefetch(ids, inFlight);
+  CHECK(inFlight.use_count() > 1);
+  script.answerAll();
+  CHECK(inFlight.use_count() == 1);
+  begin(held[0], {}, true);
+  CHECK(hasRead('a'));
+  CHECK(statistics.bytesFoundAhead == kSizeBytes);
+  CHECK(statistics.memoryCacheHitBytes == 0);
+  CHECK(statistics.memoryCacheBytes == 0);
+}
+
+TEST_CASE_METHOD(WholeFiles, "prefetched files have a limit", "[client]") {
+  small.prefetch(addFiles(1, SmallBuffers::kFileBytesMax + 1));
   CHECK(statistics.bytesReadAhead == 0);
-  cache.prefetch(addFiles(70, kMiB));
-  CHECK(statistics.bytesReadAhead == SmallFileCache::kBytesMax);
+  small.prefetch(addFiles(70, kMiB));
+  CHECK(statistics.bytesReadAhead == SmallBuffers::kBytesMax);
+  CHECK(!ahead.isHalfFull());
   data.error = EIO;
   script.answerAll();
   const auto next = addFiles(1);
-  cache.prefetch(next);
-  CHECK(cache.contains(next[0]));
+  small.prefetch(next);
+  CHECK(small.isUnread(next[0]));
 }
 
-TEST_CASE_METHOD(SmallFiles, "a batch passes through the disk cache", "[client]") {
+TEST_CASE_METHOD(WholeFiles, "a batch passes through the disk cache", "[client]") {
   constexpr std::chrono::seconds kBound{60};
   const trainfs::test::TempDir directory;
   const DataTags tags;
   DiskCache disk{files, coherence, tags, alarms, {directory.path(), 16 * kMiB, 1}};
   const std::shared_ptr<void> stopsAlarms(nullptr, [this](void*) { alarms.stop(); });
   REQUIRE(disk.start().empty());
-  cache.setSource(disk);
+  ahead.setSource(disk);
   const auto ids = addFiles(10);
   const uint64_t bytes = ids.size() * kSizeBytes;
-  cache.prefetch(ids);
+  small.prefetch(ids);
   REQUIRE(trainfs::test::eventually([&] { return script.answer("read"); }, kBound));
   REQUIRE(trainfs::test::eventually([&] { return disk.counters().storedBytes == bytes; }, kBound));
   for (const auto& file : held) begin(file);
   CHECK(statistics.bytesFoundAhead == bytes);
-  cache.prefetch(ids);
+  small.prefetch(ids);
   REQUIRE(trainfs::test::eventually([&] { return disk.counters().hitBytes == bytes; }, kBound));
   disk.stop();
   CHECK(data.readPieces == ids.size());
@@ -169,7 +191,7 @@ TEST_CASE_METHOD(SmallFiles, "a batch passes through the disk cache", "[client]"
   CHECK(hasRead('a'));
 }
 
-TEST_CASE_METHOD(SmallFiles, "a library reads on while its disk cache is locked", "[client]") {
+TEST_CASE_METHOD(WholeFiles, "a library reads on while its disk cache is locked", "[client]") {
   const trainfs::test::TempDir directory;
   const DataTags tags;
   disk::CacheOptions options{directory.path(), 16 * kMiB, 1, {}};
@@ -179,19 +201,17 @@ TEST_CASE_METHOD(SmallFiles, "a library reads on while its disk cache is locked"
   DiskCache second{files, coherence, tags, alarms, options};
   const std::shared_ptr<void> stopsAlarms(nullptr, [this](void*) { alarms.stop(); });
   REQUIRE(second.start().empty());
-  cache.setSource(second);
+  ahead.setSource(second);
   addFiles(1);
   begin(held[0]);
   script.answerAll();
   CHECK(hasRead('a'));
 }
 
-TEST_CASE_METHOD(SmallFiles, "an import prefetches its own modules, within a limit", "[client]") {
+TEST_CASE_METHOD(WholeFiles, "an import prefetches its own modules, within a limit", "[client]") {
   constexpr uint64_t kModuleBytes = 64 * kKiB;
   const std::string probe = "__init__.cpython-311-x86_64-linux-gnu.so";
-  ReadAhead readAhead(files.reads(), coherence, statistics);
-  readAhead.setWindow(kMiB);
-  ImportAhead imports(mds, inodes, coherence, readAhead, cache);
+  ImportAhead imports(mds, inodes, coherence, ahead, small);
   uint64_t pages = 0, lastInode = 1000;
   mds.listing = [&](uint32_t) {
     DirPage page{.end = true, .keepNames = true, .whole = true};
@@ -217,4 +237,4 @@ TEST_CASE_METHOD(SmallFiles, "an import prefetches its own modules, within a lim
   script.answerAll();
 }
 
-}  // namespace trainfs::client::test::small_file_cache_test
+}  // namespace trainfs::client::test::small_files_test
