@@ -95,6 +95,7 @@ std::shared_ptr<PrefetchedListing> WalkAhead::startNext() {
       ++inFlight_;
       auto listing = std::make_shared<PrefetchedListing>();
       listing->directory = inodes_.obtain(id);
+      inodes_.dropIfUnused(id);  // later, if the walk never reaches it
       listing->page.askedAt = inodes_.now();
       listing->inFlight.add();
       unused_[id].listing = listing;

@@ -143,6 +143,28 @@ TEST_CASE("a directory of several pages is listed in small steps") {
   CHECK(list(program, directory, Listed::kNames) == expected);
 }
 
+TEST_CASE("the client forgets prefetched directories that a walk never reaches") {
+  Servers servers;
+  Program program(servers.mds(), "program");
+  auto& inodes = program.client.inodes();
+  const InodeId top = program.mkdir(kRootInode, "top");
+  const std::vector walked{program.mkdir(top, "first"), program.mkdir(top, "second")};
+  const std::vector skipped{program.mkdir(top, "third"), program.mkdir(top, "fourth")};
+  auto isKnown = [&](InodeId id) { return inodes.find(id) != nullptr; };
+  auto areForgotten = [&] {
+    program.client.walkAhead().dropIdle();
+    inodes.dropIdle();
+    return std::ranges::none_of(skipped, isKnown);
+  };
+  for (const InodeId id : skipped) inodes.forget(id, inodes.lookupsOf(id));
+  REQUIRE(eventually(areForgotten, kTimeout));
+
+  list(program, top, Listed::kNames);
+  for (const InodeId id : walked) list(program, id, Listed::kNames);
+  CHECK(std::ranges::all_of(skipped, isKnown));
+  CHECK(eventually(areForgotten, kTimeout));
+}
+
 TEST_CASE("calls that fail are answered with their errno and change nothing") {
   Servers servers;
   Program program(servers.mds(), "program");
