@@ -94,10 +94,15 @@ void MdtRouter::readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Lis
     if (isMisled(page.errnoOrZero(), misled))
       return learn(inode,
                    [=, this] { readdir(inode, cookie, entriesMax, listed, answer, misled + 1); });
-    if (page && page->next != 0) {
-      if (page->isEmpty()) return readdir(inode, page->next, entriesMax, listed, answer, misled);
-      page->end = false;
+    if (page && page->next != 0 && page->isEmpty()) {
+      // The next page also stands for this empty one, so it may be cached only if both may.
+      auto joined = [answer, keepNames = page->keepNames](Result<DirPage> next) {
+        if (next) next->keepNames &= keepNames;
+        answer(std::move(next));
+      };
+      return readdir(inode, page->next, entriesMax, listed, std::move(joined), misled);
     }
+    if (page && page->next != 0) page->end = false;
     answer(std::move(page));
   };
   ask<DirPage>(

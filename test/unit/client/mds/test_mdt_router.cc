@@ -1,7 +1,9 @@
-// The choice of the MDT for a request. The test takes the calls from the inbox and fails them.
+// The choice of the MDT for a request. The test takes the calls from the inbox and ends them.
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 
 #include "client/mds/calls/mdt_router.h"
+#include "client/mds/held_leases.h"
 
 namespace trainfs::mdt_router_test {
 
@@ -44,6 +46,44 @@ TEST_CASE("a redirected lookup fetches the stripes and retries, at most 20 times
   CHECK(error == 0);
   takeOnlyCall(inbox)->fail(kNameIsElsewhere);
   CHECK(error == kNameIsElsewhere);
+}
+
+// A directory of two empty stripes. The names of the second one may always be cached.
+class EmptyStripes final : public rpc::Session::Server {
+ public:
+  explicit EmptyStripes(bool keepFirst) : keepFirst_(keepFirst) {}
+
+  kj::Promise<void> readdir(ReaddirContext context) override {
+    const bool isFirst = context.getParams().getCookie() == 0;
+    auto page = context.getResults();
+    page.setEnd(true);
+    page.setNext(isFirst ? 1000 : 0);
+    page.setKeepNames(!isFirst || keepFirst_);
+    page.setOmitsSnapshots(true);
+    return kj::READY_NOW;
+  }
+
+ private:
+  const bool keepFirst_;
+};
+
+TEST_CASE("a page after an empty stripe is cacheable only if that stripe is", "[client]") {
+  const bool keepFirst = GENERATE(false, true);
+  kj::EventLoop loop;
+  kj::WaitScope scope(loop);
+  rpc::Session::Client session = kj::heap<EmptyStripes>(keepFirst);
+  HeldLeases leases;
+  MdsInbox inbox;
+  MdtRouter router(inbox, nullptr);
+  Result<DirPage> page = Errno(EINPROGRESS);
+  router.readdir(kDirectoryOnMdt2, 0, 64, Listed::kNodes,
+                 [&](Result<DirPage> reply) { page = std::move(reply); });
+  for (int stripe = 0; stripe < 2; ++stripe) {
+    const auto call = takeOnlyCall(inbox);
+    call->send(session, leases).wait(scope);
+  }
+  REQUIRE(page.ok());
+  CHECK(page->keepNames == keepFirst);
 }
 
 }  // namespace trainfs::mdt_router_test
