@@ -15,6 +15,11 @@ namespace {
 constexpr std::chrono::milliseconds kLoanTerm{1000};
 constexpr uint32_t kDestroyingMax = 16;
 
+// One burst of reads can exhaust descriptors or memory on all members, so none resigns for that.
+bool isReplicaFault(int error) {
+  return error != 0 && error != EMFILE && error != ENFILE && error != ENOMEM;
+}
+
 }  // namespace
 
 void Replicas::refresh() {
@@ -69,19 +74,18 @@ Status Replicas::checkSettled(const ChainEpoch& epoch, const ObjectId& object) {
   return Done{};
 }
 
-// Runs a read of the store. After EIO it repairs the range and tries again. If that fails too, the
-// fault is in this OST and not in the data, so the other members must take over. A lack of
-// descriptors or memory is no reason to resign: one burst of reads can cause it on all members.
+// Runs a read of the store. After a failure it repairs the range and tries again. If that fails
+// too, the fault is in this OST and not in the data, so the other members must take over.
 template <typename Read>
 std::invoke_result_t<Read> Replicas::withRepair(ChainEpoch& epoch, ObjectId object, FileRange range,
                                                 Read read) {
   auto first = co_await read();
-  if (first.errnoOrZero() != EIO) co_return first;
+  if (!isReplicaFault(first.errnoOrZero())) co_return first;
   if (auto repaired = co_await member_.repair(epoch, object, range); !repaired)
     co_return repaired.error();
   auto second = co_await read();
-  if (second.errnoOrZero() != EIO) co_return second;
-  co_return Errno(co_await member_.giveUp(epoch, object, EIO));
+  if (!isReplicaFault(second.errnoOrZero())) co_return second;
+  co_return Errno(co_await member_.giveUp(epoch, object, second.error().code()));
 }
 
 // A member marks an object open before it changes it. So if the object is not open before and after
