@@ -28,6 +28,7 @@ struct HeldWrite {
   uint64_t number = 0;
   State state = State::kGathering;
   bool isGranted = false;
+  bool createsObject = false;  // the layout lists the object only after the reply
   uint64_t chargedBytes = 0;                          // to the space grant
   std::vector<std::shared_ptr<void>> awaitedBy = {};  // each goes on with its last reference
   Recorded<ChangeRecord> record = {};                 // ends before the buffer is used again

@@ -61,6 +61,19 @@ bool Inode::isUnmeasured() const {
          striping::anyExists(*layout);
 }
 
+bool Inode::isInLayout(const ObjectId& object) const {
+  return layout && object.component < layout->components.size() &&
+         object.generation == layout->generation;
+}
+
+void Inode::noteExisting(const ObjectId& object) {
+  if (!isInLayout(object) || striping::exists(*layout, object)) return;
+  auto extended = std::make_shared<Layout>(*layout);
+  extended->components[object.component].exists[object.stripe] = true;
+  layout = std::move(extended);
+  unreported.exists.emplace_back(object.component, object.stripe);
+}
+
 void Inode::recordUnreported() {
   if (!unreported.any())
     unreportedRecord = {};

@@ -159,6 +159,10 @@ struct Inode {
   void noteUnsynced(const ObjectRef& object, uint64_t verifier) REQUIRES(mutex) {
     unsynced.noteChange(object, verifier, records, losses);
   }
+  // A write to the object has succeeded. If it is new, the layout and the next report get it.
+  void noteExisting(const ObjectId& object) REQUIRES(mutex);
+  // False also if the file has got another layout since a write to the object was planned.
+  bool isInLayout(const ObjectId& object) const REQUIRES(mutex);
   // Call it when Unreported::any() may have changed.
   void recordUnreported() REQUIRES(mutex);
   // What was written here and the MDS does not know.

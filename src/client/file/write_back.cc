@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "client/file/layout_calls.h"
+#include "striping/layout.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -187,6 +188,7 @@ WriteBack::Outcome WriteBack::hold(const InodePtr& inode, std::span<const WriteP
                                          .session = session,
                                          .number = nextNumber_++,
                                          .isGranted = isBehind});
+    write.createsObject = !striping::exists(*inode->layout, segment.extent.object);
     copyIntoHeld(write, segment.extent, pieces);
     extendHeldRange(write.extent, segment.extent);
     recordHeld(write, inode->records);
@@ -290,6 +292,7 @@ void WriteBack::finish(const InodePtr& inode, Held write, const Result<Verifiers
     const ObjectExtent& extent = write->extent;
     if (verifiers) {
       inode->noteUnsynced({extent.object, extent.chain}, verifiers->front());
+      if (write->createsObject) inode->noteExisting(extent.object);
     } else {
       spdlog::error("file {:x}: write-back of {} bytes at offset {} of object {} failed: {}",
                     inode->id.value, extent.lengthBytes, extent.objectOffsetBytes,

@@ -41,15 +41,21 @@ void FileReads::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
 // The transfer begins after all waits but that for the OSTs, which alone can be cancelled.
 void FileReads::readNow(const ReadPtr& read) {
   uint64_t size;
+  bool hasLayout;
   {
     const MutexLock lock(read->inode->mutex);
     size = read->inode->present().sizeBytes;
-    read->layout = read->inode->layout;
+    hasLayout = read->inode->layout != nullptr;
   }
-  if (!read->layout) return read->answer(Errno(EIO));
+  if (!hasLayout) return read->answer(Errno(EIO));
   if (read->offset >= size) return read->answer(size_t{0});
   read->into = read->into.first(std::min<uint64_t>(read->into.size(), size - read->offset));
   io_.writeBack.flush(read->inode, [this, read] {
+    {
+      const MutexLock lock(read->inode->mutex);
+      read->layout = read->inode->layout;  // only now: the flush may have created objects
+    }
+    if (!read->layout) return read->answer(Errno(EIO));
     size_t onMdt = striping::bytesOnMdt(*read->layout, {read->offset, read->into.size()});
     if (onMdt == 0) return readParts(read, 0, {});
     readOnMdt(read->inode, {read->offset, onMdt}, [=, this](Result<std::string_view> there) {
@@ -146,7 +152,7 @@ void FileReads::seek(InodePtr inode, uint64_t offset, Sought sought, Answer<uint
     attributes_.get(inode, [=, this, pass = std::move(pass),
                             answer = std::move(answer)](Result<Inodes::Taken> taken) mutable {
       if (!taken) return answer(taken.error());
-      seekNow(inode, offset, sought, std::move(pass), std::move(answer));
+      io_.writeBack.flush(inode, [=, this] { seekNow(inode, offset, sought, pass, answer); });
     });
   });
 }
@@ -181,7 +187,7 @@ void FileReads::seekNow(const InodePtr& inode, uint64_t offset, Sought sought, P
       finish(striping::firstFound(*layout, search, *found));
     });
   };
-  io_.writeBack.flush(inode, [=, this] { io_.data.seek(pieces, sought, done); });
+  io_.data.seek(pieces, sought, done);
 }
 
 }  // namespace trainfs::client

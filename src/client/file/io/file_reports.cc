@@ -32,6 +32,14 @@ class Subscription {
   Instant since_;
 };
 
+// Buffered writes that the report covers may have created objects since it was drawn up.
+void addCreatedObjects(Inode& inode, ReportOp& report) {
+  const MutexLock lock(inode.mutex);
+  if (!inode.layout || inode.layout->generation != report.generation) return;
+  for (const auto& object : inode.unreported.exists)
+    if (std::ranges::count(report.exists, object) == 0) report.exists.push_back(object);
+}
+
 }  // namespace
 
 void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measured,
@@ -87,6 +95,7 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
   io_.writeBack.flush(inode,
                       [=, this, op = std::move(op), reported = std::move(reported)]() mutable {
                         if (lost && *lost) return reported(Errno(EIO));
+                        addCreatedObjects(*inode, op);
                         io_.mds.execute({}, std::move(op), std::move(reported), urgency);
                       });
 }
@@ -107,7 +116,7 @@ void FileReports::reportWithUse(const InodePtr& inode, bool always, Answer<Done>
 }
 
 void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> next) {
-  std::vector<ObjectRef> refs;
+  bool isSparse = false;
   Measured measured;
   {
     const MutexLock lock(inode->mutex);
@@ -117,11 +126,11 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
     } else {
       auto onMdt = striping::bytesOnMdt(*inode->layout, {0, inode->present().sizeBytes});
       measured.usedBytes = roundUpToAllocation(onMdt);
-      refs = objectRefsOf(*inode, /*onlyExisting=*/true);
+      isSparse = true;
     }
   }
-  if (refs.empty()) return next(measured);
-  auto asked = [measured, next = std::move(next)](Result<std::vector<ObjectFigures>> figures) {
+  if (!isSparse) return next(measured);
+  auto asked = [measured, next](Result<std::vector<ObjectFigures>> figures) {
     // One that is missing may belong to a layout that has just been replaced.
     if (!figures || !std::ranges::all_of(*figures, &ObjectFigures::exists)) return next({});
     auto sum = measured;
@@ -130,7 +139,13 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
     sum.usedBytes = std::max(sum.usedBytes, kAllocationBytes);
     next(sum);
   };
-  io_.writeBack.flush(inode, [=, this] { io_.data.stat(refs, asked); });
+  io_.writeBack.flush(inode, [=, this] {
+    MutexLock lock(inode->mutex);
+    const auto refs = objectRefsOf(*inode, /*onlyExisting=*/true);
+    lock.unlock();
+    if (refs.empty()) return next(measured);
+    io_.data.stat(refs, asked);
+  });
 }
 
 bool FileReports::takeRoom(Inode& inode, FileRange range) {

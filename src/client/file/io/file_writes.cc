@@ -34,12 +34,6 @@ Time modificationTime(const Attributes& recorded) {
   return {recorded.mtime.seconds, recorded.mtime.nanoseconds + 1};
 }
 
-// The file may have got another layout since a write was planned.
-bool isOf(const Layout* layout, const ObjectId& object) {
-  return layout != nullptr && object.component < layout->components.size() &&
-         object.generation == layout->generation;
-}
-
 std::vector<ChainId> chainsKeepingReserve(const std::vector<WritePiece>& pieces) {
   std::vector<ChainId> chains;
   for (const auto& piece : pieces)
@@ -345,8 +339,8 @@ void FileWrites::whenCutIsKnown(const InodePtr& inode, Answer<Done> next) {
   });
 }
 
-// Buffers only writes to existing objects: an object that is reported must exist even if this write
-// fails. It all happens under one lock, so that a recall finds the file unreported.
+// Without a space grant, the first write to an object is not buffered, to notice a full OST.
+// It all happens under one lock, so that a recall finds the file unreported.
 WriteBack::Outcome FileWrites::holdBack(const InodePtr& inode, const SentWrite& write) {
   using enum WriteBack::Outcome;
   const WriteBack::Mode mode = write.writer.holding;
@@ -357,14 +351,16 @@ WriteBack::Outcome FileWrites::holdBack(const InodePtr& inode, const SentWrite& 
   bool first;
   {
     const MutexLock lock(inode->mutex);
-    auto isThere = [&](auto& piece) {
+    auto mayWait = [&](auto& piece) {
+      inode->mutex.assertHeld();
       auto& object = piece.extent.object;
-      return isOf(inode->layout.get(), object) && striping::exists(*inode->layout, object);
+      return inode->isInLayout(object) &&
+             (mode == WriteBack::Mode::kBehind || striping::exists(*inode->layout, object));
     };
     bool alone = inode->isLent() && inode->open.since(OpenState::Event::kWrite) == 0 &&
                  io_.coherence.mayCache();
     bool plain = !(inode->attributes.mode & (S_ISUID | S_ISGID)) && !inode->losses.untold();
-    if (!alone || !plain || !std::ranges::all_of(write.pieces, isThere)) return kRefused;
+    if (!alone || !plain || !std::ranges::all_of(write.pieces, mayWait)) return kRefused;
     const auto outcome = io_.writeBack.hold(inode, write.pieces, mode, write.session);
     if (outcome != kHeld) return outcome;
     first = noteWrite(*inode, write);
@@ -389,18 +385,11 @@ bool FileWrites::wrote(const InodePtr& inode, const SentWrite& sent, const Verif
     first = noteWrite(*inode, sent);
     privileged = sent.writer.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
     unreported.killPrivileges |= privileged;
-    std::shared_ptr<Layout> extended;
     for (size_t i = 0; i < sent.pieces.size(); ++i) {
       auto& object = sent.pieces[i].extent.object;
       inode->noteUnsynced({object, sent.pieces[i].extent.chain}, verifiers[i]);
-      if (!isOf(inode->layout.get(), object) ||
-          striping::exists(extended ? *extended : *inode->layout, object))
-        continue;
-      if (!extended) extended = std::make_shared<Layout>(*inode->layout);
-      extended->components[object.component].exists[object.stripe] = true;
-      unreported.exists.emplace_back(object.component, object.stripe);
+      inode->noteExisting(object);
     }
-    if (extended) inode->layout = std::move(extended);
   }
   if (first) io_.inodes.noteUnreported(inode);
   return privileged;

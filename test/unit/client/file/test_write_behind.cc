@@ -62,6 +62,48 @@ TEST_CASE("a write waits for the reply to an earlier one that it overlaps") {
   CHECK(f.read(0, 8) == "fisecond");
 }
 
+// The second MiB of the file is in an object that does not exist yet, on the same chain.
+struct BehindWithNewObject : Behind {
+  BehindWithNewObject() {
+    layout.components[0] = {.stripeBytes = kMiB,
+                            .stripeCount = 2,
+                            .chains = {ChainId{0}, ChainId{0}},
+                            .exists = {true, false}};
+    tell();
+    {
+      const MutexLock lock(inode->mutex);
+      inode->layout = mds.node.layout;
+    }
+    REQUIRE(put(kMiB, "new"));
+    REQUIRE_FALSE(hasObject());
+  }
+  bool hasObject() const {
+    const MutexLock lock(inode->mutex);
+    return inode->layout->components[0].exists[1];
+  }
+};
+
+TEST_CASE("a read finds a buffered first write to an object") {
+  BehindWithNewObject f;
+  std::string text = "???";
+  f.files.reads().read(f.inode, kMiB, std::as_writable_bytes(std::span(text)),
+                       [](Result<size_t> bytes) { CHECK(bytes.ok()); });
+  f.script.answerAll();
+  CHECK(text == "new");
+  CHECK(f.hasObject());
+}
+
+TEST_CASE("a report names the object of a buffered first write only if that succeeds") {
+  BehindWithNewObject f;
+  const bool fails = GENERATE(false, true);
+  f.data.error = fails ? EIO : 0;
+  f.files.reports().report(f.inode, [](Status) {});
+  f.script.answerAll();
+  CHECK(f.lastReport().sizeBytes == kMiB + 3);
+  CHECK(f.lastReport().exists.size() == (fails ? 0 : 1));
+  CHECK(f.close() == (fails ? EIO : 0));
+}
+
 TEST_CASE("no more is buffered than the OST has granted") {
   Behind f(2 * kMiB);
   REQUIRE(f.put(0, std::string(kMiB, 'x')));
