@@ -33,7 +33,7 @@ class BatchQueue {
   // Per MDT. Beyond it, callers take the synchronous path.
   static constexpr size_t kChangesMax = 8192;
   // How long a change that has no waiter stays here, so that others can join its batch.
-  static constexpr std::chrono::milliseconds kGatherTime{10};
+  static constexpr std::chrono::milliseconds kGatherTime{25};
 
   // Runs the function on the MDS thread after the delay.
   using Later = std::function<void(std::chrono::milliseconds, std::function<void()>)>;
