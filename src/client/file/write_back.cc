@@ -188,7 +188,8 @@ WriteBack::Outcome WriteBack::hold(const InodePtr& inode, std::span<const WriteP
                                          .session = session,
                                          .number = nextNumber_++,
                                          .isGranted = isBehind});
-    write.createsObject = !striping::exists(*inode->layout, segment.extent.object);
+    const ObjectId& object = segment.extent.object;
+    write.createsObject = inode->isInLayout(object) && !striping::exists(*inode->layout, object);
     copyIntoHeld(write, segment.extent, pieces);
     extendHeldRange(write.extent, segment.extent);
     recordHeld(write, inode->records);
