@@ -273,6 +273,31 @@ TEST_CASE("a head that reaches no other member resigns itself", "[chains]") {
   CHECK(!cluster.row().members[2].mustResign);
 }
 
+TEST_CASE("a chain keeps its verifier if its last member never served alone", "[chains]") {
+  Supervised cluster("abc");
+  const uint64_t verifier = cluster.row().verifier;
+  cluster.crash(1);
+  cluster.crash(2);
+  bool keeps = false;
+  uint64_t ostVerifier = 1;
+  SECTION("and the new head has only restarted") {
+    keeps = true;
+  }
+  SECTION("but not if the new head has lost power") {
+    ostVerifier = 2;
+  }
+  SECTION("or has resigned for a fault") {
+    cluster.report(0, ReportKind::kResigned);
+  }
+  cluster.supervisor.resignedAll(0, cluster.now);
+  cluster.pass(kLeaseTerm);
+  REQUIRE(cluster.states() == "OOL");
+  cluster.start(0, ostVerifier);
+  cluster.pass(kLeaseTerm);
+  CHECK(cluster.states() == "SOO");
+  CHECK((cluster.row().verifier == verifier) == keeps);
+}
+
 TEST_CASE("a chain without a head prefers its last member", "[chains]") {
   Supervised cluster("abc");
   const uint64_t verifier = cluster.row().verifier;

@@ -183,7 +183,7 @@ void Supervisor::settleChainsOf(uint32_t ost, Instant now) {
 // Makes every transition that is due.
 void Supervisor::settle(ChainRow& row, Instant now) {
   ChainNotes& notes = notes_[row.id.value];
-  bool changed = dropStopped(row);
+  bool changed = dropStopped(row, notes);
   changed |= findHead(row, notes, now);
   changed |= dropFailedDisks(row);
   // A copy on a failed disk must not count as the successor of another one.
@@ -198,6 +198,11 @@ void Supervisor::settle(ChainRow& row, Instant now) {
   const auto hasLeft = [&](const auto& entry) { return row.find(entry.first) == nullptr; };
   std::erase_if(notes.resignations, hasLeft);
   std::erase_if(notes.complaints, hasLeft);
+  // Once a member learns that the others have left, it may return changes that they lack.
+  const auto canLearn = [&](const ChainMember& member) {
+    return member.serves() && stateOf(member.ost).registered;
+  };
+  if (std::ranges::any_of(row.members, canLearn)) notes.departures.clear();
   if (row.allServe() && notes.interruptedEpoch != row.epoch)
     unsettled_.erase(row.id.value);
   else
@@ -205,14 +210,19 @@ void Supervisor::settle(ChainRow& row, Instant now) {
 }
 
 // Lost members go first, so that a member with data becomes the last.
-bool Supervisor::dropStopped(ChainRow& row) {
+bool Supervisor::dropStopped(ChainRow& row, ChainNotes& notes) {
   bool changed = false;
   for (const auto& member : row.members) {
     const OstState& state = stateOf(member.ost);
     if (state.lost && state.hasStopped()) changed |= wiped(row, member.ost);
   }
-  for (const auto& member : row.members)
-    if (stateOf(member.ost).hasStopped()) changed |= stopped(row, member.ost);
+  for (const auto& member : row.members) {
+    const OstState& state = stateOf(member.ost);
+    if (!state.hasStopped()) continue;
+    if (member.serves() && !member.mustResign && !state.diskFailed)
+      notes.departures[member.ost] = {member.ostVerifier, row.verifier};
+    changed |= stopped(row, member.ost);
+  }
   return changed;
 }
 
@@ -255,7 +265,13 @@ bool Supervisor::findHead(ChainRow& row, ChainNotes& notes, Instant now) {
           now < resigned->second.times.back() + kBackOffFirst)
         continue;
       const bool awaitedLast = now >= std::max(*notes.headlessSince, state.since) + term_;
-      if (!revive(row, state.presence, awaitedLast, newVerifier())) continue;
+      // Nothing has happened in the chain since such a member left, so it is as good as the last.
+      const auto departure = notes.departures.find(member.ost);
+      const bool hasAllWrites =
+          departure != notes.departures.end() &&
+          departure->second == Departure{state.presence.ostVerifier, row.verifier};
+      if (!revive(row, state.presence, awaitedLast, hasAllWrites ? row.verifier : newVerifier()))
+        continue;
       notes.headlessSince.reset();
       return true;
     }

@@ -103,7 +103,13 @@ class Supervisor {
     uint32_t suspect = 0;
     Instant at{};
   };
+  // The verifiers with which a member served until it stopped without a fault.
+  struct Departure {
+    uint64_t ostVerifier = 0, chainVerifier = 0;
+    friend bool operator==(const Departure&, const Departure&) = default;
+  };
   struct ChainNotes {
+    std::map<uint32_t, Departure> departures;       // by OST, until a serving member is registered
     std::map<uint32_t, Resignations> resignations;  // by OST
     std::map<uint32_t, Complaint> complaints;       // by sender
     std::optional<Instant> headlessSince;
@@ -126,7 +132,7 @@ class Supervisor {
   void commit(const ChainRow& row);
   void settleChainsOf(uint32_t ost, Instant now);
   void settle(ChainRow& row, Instant now);
-  bool dropStopped(ChainRow& row);
+  bool dropStopped(ChainRow& row, ChainNotes& notes);
   bool dropFailedDisks(ChainRow& row);
   bool hasHealthyCopy(const ChainRow& row);
   bool findHead(ChainRow& row, ChainNotes& notes, Instant now);

@@ -37,7 +37,8 @@ bool admit(ChainRow& row, const Presence& presence);
 
 // Gives a chain without a head this registered member as its head, if it is `last`, or if it is
 // complete and either no member is `last` or `awaitedLast` says that it had a lease term to return.
-// In the second case unsynced writes may be lost, and the chain takes `newVerifier`.
+// In the second case the chain takes `newVerifier`, which must differ from its own unless the
+// member is known to have all unsynced writes.
 bool revive(ChainRow& row, const Presence& presence, bool awaitedLast, uint64_t newVerifier);
 
 // `tfs chain force`: this registered member becomes the head of a chain without one, whatever it
