@@ -25,7 +25,7 @@ bool isV6(std::string host) {
     host.resize(zone);
   }
   in6_addr address;
-  return inet_pton(AF_INET6, host.c_str(), &address) == 1;
+  return host.find('\0') == std::string::npos && inet_pton(AF_INET6, host.c_str(), &address) == 1;
 }
 
 bool parsePort(std::string_view text, uint16_t& port) {

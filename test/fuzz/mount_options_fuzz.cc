@@ -18,6 +18,7 @@ std::vector<std::string> fuzz::seeds() {
           "10.0.0.1@tcp,10.1.0.1@tcp1:mds2:7172@tcp0:mds3@tcp:7173:/trainfs",
           "2001:db8::1@tcp:2001:db8::2@tcp:[fd00::3]:9@tcp:fd00::4@tcp:9",
           "10.0.0.1@o2ib1:/trainfs",
+          std::string("2001:db8::1@tcp:2001:db8::") + '\0' + "=tcp:[fd00::3]:9@tcp:fd00::4@tcp:9",
           "user_xattr,acl=on,lazystatfs,nouser_fid2path,noacl,retry=3",
           "cache_dir=/nvme/cache/,cache_size=1.5T",
           "ro,soft,soft_timeout=60,connect_timeout=10,threads=4,data_workers=2,lanes=1,uring=auto",

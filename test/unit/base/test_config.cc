@@ -310,6 +310,7 @@ TEST_CASE("hosts and ports are taken apart", "[config]") {
   CHECK(parsed("10.0.0.1:80") == "10.0.0.1 80");
   CHECK(parsed("*:0") == "* 0");
   CHECK(parsed("[::1]:65535") == "::1 65535");
+  CHECK(parsed(std::string("::1") + '\0' + "rest") == "refused");
   CHECK(parsed("[::1]") == "::1 7171");
   CHECK(parsed("fe80::1%eth0") == "fe80::1%eth0 7171");
   for (const char* bad : {"",     ":",       ":80",   "h:",   "h:x",     "h:80x",  "h:-1",
