@@ -8,6 +8,15 @@
 
 namespace trainfs::client {
 
+namespace {
+
+// The layout lists the object of a buffered first write only after the OST's reply.
+bool hasOrCreatesObjects(const Inode& inode) REQUIRES(inode.mutex) {
+  return inode.layout && (!inode.held.empty() || striping::anyExists(*inode.layout));
+}
+
+}  // namespace
+
 void Unreported::add(uint64_t sentUnder, uint64_t end, Time now) {
   ++changes;
   if (sentUnder < settings) {
@@ -50,15 +59,15 @@ Attributes Inode::withUnreported(Attributes result) const {
   // Not measured yet. Without blocks a file counts as one hole for some archivers; with all of them
   // cp(1) reads its holes. So it is what was written here, or else as if there were none.
   bool measured = result.usedBytes != 0 && !(allocation.isDense() && unreported.endBytes != 0);
-  if (measured || !layout || !striping::anyExists(*layout)) return result;
+  if (measured || !hasOrCreatesObjects(*this)) return result;
   result.usedBytes = std::max(result.usedBytes, allocation.estimate(result.sizeBytes));
   return result;
 }
 
 bool Inode::isUnmeasured() const {
   return !allocation.isDense() &&
-         (attributes.usedBytes == 0 || !allocation.isMeasured(unreported.changes)) && layout &&
-         striping::anyExists(*layout);
+         (attributes.usedBytes == 0 || !allocation.isMeasured(unreported.changes)) &&
+         hasOrCreatesObjects(*this);
 }
 
 bool Inode::isInLayout(const ObjectId& object) const {

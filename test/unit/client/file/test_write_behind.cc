@@ -83,6 +83,19 @@ struct BehindWithNewObject : Behind {
   }
 };
 
+// Archivers skip the data of a file without blocks.
+TEST_CASE("a file has blocks while its very first write is buffered") {
+  Behind f;
+  f.layout.components[0].exists = {false};
+  f.tell();
+  {
+    const MutexLock lock(f.inode->mutex);
+    f.inode->layout = f.mds.node.layout;
+  }
+  REQUIRE(f.put(0, std::string(100'000, 'x')));
+  CHECK(f.present().usedBytes >= 100'000);
+}
+
 TEST_CASE("a read finds a buffered first write to an object") {
   BehindWithNewObject f;
   std::string text = "???";
