@@ -14,6 +14,19 @@ NODUMP = 0x40
 PUNCH, KEEP_SIZE = 2, 1
 
 
+def attribute_namespace(reference):
+    """A tmpfs has no user attributes before Linux 6.6. The flags forbid the same for trusted ones."""
+    try:
+        os.getxattr(reference, "user.x")
+    except OSError as error:
+        if error.errno == errno.EOPNOTSUPP:
+            return "trusted."
+    return "user."
+
+
+NAMESPACE = attribute_namespace(sys.argv[1])
+
+
 def change_flags(path, add=0, remove=0):
     fd = os.open(path, os.O_RDONLY)
     try:
@@ -34,7 +47,7 @@ def fallocate(fd, mode):
         raise OSError(ctypes.get_errno(), "fallocate")
 
 
-# In a directory with the file `f` (8192 bytes, user.x, opened before as `writer` and `appender`), the files `g` and
+# In a directory with the file `f` (8192 bytes, the attribute x, opened before as `writer` and `appender`), the files `g` and
 # `inside/h`, and the directories `inside` and `inside/empty`. `f` has the flag.
 OF_FILES = {
     "open to read": lambda d: opened("f", os.O_RDONLY),
@@ -56,10 +69,10 @@ OF_FILES = {
     "chown": lambda d: os.chown("f", 3, -1),
     "set times": lambda d: os.utime("f", (1, 1)),
     "touch": lambda d: os.utime("f"),
-    "set an attribute": lambda d: os.setxattr("f", "user.y", b"y"),
-    "remove an attribute": lambda d: os.removexattr("f", "user.x"),
-    "remove an attribute that is not there": lambda d: os.removexattr("f", "user.z"),
-    "read an attribute": lambda d: os.getxattr("f", "user.x"),
+    "set an attribute": lambda d: os.setxattr("f", NAMESPACE + "y", b"y"),
+    "remove an attribute": lambda d: os.removexattr("f", NAMESPACE + "x"),
+    "remove an attribute that is not there": lambda d: os.removexattr("f", NAMESPACE + "z"),
+    "read an attribute": lambda d: os.getxattr("f", NAMESPACE + "x"),
     "unlink": lambda d: os.unlink("f"),
     "rename": lambda d: os.rename("f", "inside/f"),
     "rename over it": lambda d: os.rename("g", "f"),
@@ -91,7 +104,7 @@ OF_DIRECTORIES = {
     "touch": lambda d: os.utime("inside"),
     "rename": lambda d: os.rename("inside", "outside"),
     "rmdir of itself": lambda d: os.rmdir("inside"),
-    "set an attribute": lambda d: os.setxattr("inside", "user.y", b"y"),
+    "set an attribute": lambda d: os.setxattr("inside", NAMESPACE + "y", b"y"),
 }
 
 
@@ -107,7 +120,7 @@ def outcome(top, target, flag, call):
     for name in ("f", "g", "inside/h"):
         with open(name, "wb") as file:
             file.write(b"x" * 8192)
-    os.setxattr("f", "user.x", b"x")
+    os.setxattr("f", NAMESPACE + "x", b"x")
     handles = {"writer": os.open("f", os.O_RDWR), "appender": os.open("f", os.O_WRONLY | os.O_APPEND)}
     change_flags(target, FLAGS[flag])
     try:
