@@ -31,6 +31,7 @@ import random
 import shutil
 import sys
 import time
+import traceback
 
 sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
                 for folder in ("harness", "model", "preload")]
@@ -157,6 +158,8 @@ def main():
     try:
         test.run()
     except (Broken, Wrong, OSError) as wrong:
+        if isinstance(wrong, OSError):
+            traceback.print_exc()
         test.killer.stop()
         test.judge.shutdown()
         sys.exit(f"FAILED: {wrong}\nleft as it is: {args.dir}\n"

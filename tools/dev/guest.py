@@ -24,7 +24,7 @@ results={results}
 mkdir "$WORK" && cd "$WORK"
 {{ echo "Linux $(uname -r)"; bash {script}; }} </dev/null >>"$results/output" 2>&1
 status=$?
-[ $status = 0 ] || timeout 60 cp -r cluster/log "$results/"
+[ $status = 0 ] || timeout 60 cp -r --parents cluster/log runs/*/cluster/log "$results/" 2>/dev/null
 echo $status >"$results/status"
 """
 

@@ -6,6 +6,7 @@ import errno
 import fcntl
 import os
 import struct
+import subprocess
 import sys
 
 FS_IOC_GETFLAGS, FS_IOC_SETFLAGS = 0x80086601, 0x40086602
@@ -80,6 +81,9 @@ OF_FILES = {
     "set another flag": lambda d: change_flags("f", NODUMP),
 }
 
+# The VFS lets these change an immutable file. ext4 refuses them itself, and a tmpfs does not.
+ALLOWED_BY_TMPFS_ALONE = {"write, opened before", "append, opened before", "truncate, opened before", "set another flag"}
+
 
 # `inside` has the flag.
 OF_DIRECTORIES = {
@@ -152,11 +156,14 @@ def remove(path):
 
 def main():
     reference, directory = sys.argv[1:]
+    is_tmpfs = subprocess.check_output(["stat", "-f", "-c", "%T", reference], text=True).strip() == "tmpfs"
     wrong = 0
     for target, calls in (("f", OF_FILES), ("inside", OF_DIRECTORIES)):
         for flag in FLAGS:
             for name, call in calls.items():
                 expected = outcome(reference, target, flag, call)
+                if is_tmpfs and flag == "i" and target == "f" and name in ALLOWED_BY_TMPFS_ALONE:
+                    expected = "EPERM"
                 got = outcome(directory, target, flag, call)
                 if got != expected:
                     wrong += 1
