@@ -53,7 +53,7 @@ class Cluster:
 
     def run(self, line):
         with self.turn:
-            print(f"({line}) 2>&1 </dev/null; echo; echo {END} $?", file=self.shell.stdin, flush=True)
+            print(f"({line}) 2>&1 </dev/null; status=$?; echo; echo {END} $status", file=self.shell.stdin, flush=True)
             said = []
             while not (answer := self.shell.stdout.readline()).startswith(END):
                 if not answer:
