@@ -1,5 +1,6 @@
 """A minicluster for long tests, and what happens to its processes meanwhile: they are killed, paused, cut off, and their clocks
 are set."""
+import contextlib
 import json
 import os
 import random
@@ -33,6 +34,8 @@ class Cluster:
         shapes.use_keys(self.dir)
         self.shell = subprocess.Popen(["/bin/sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd="/")
         self.turn = threading.Lock()
+        self.has_one_mds = args.mds == 1
+        self.connected = threading.Lock()  # Taken while the only MDS is cut off.
         self.networks = Networks(self.dir, args.mds, args.mdts, args.osts, self.do) if args.cut else None
         # The models keep every completed call of a killed client, which write-behind does not promise.
         shape = shapes.up_options(args.options, allow_write_behind="client" not in args.kill)
@@ -75,9 +78,10 @@ class Cluster:
 
     def cut(self, name):
         way = random.choice(WAYS)
-        self.networks.cut(name, way)
-        self.run(f"sleep {random.uniform(*AWAY_SECONDS):.3f}")
-        self.networks.mend(name, way)
+        with self.connected if self.has_one_mds else contextlib.nullcontext():
+            self.networks.cut(name, way)
+            self.run(f"sleep {random.uniform(*AWAY_SECONDS):.3f}")
+            self.networks.mend(name, way)
 
     def step_clock(self, name):
         self.clocks.step(name)
@@ -130,7 +134,8 @@ class Killer:
         return random.randrange(len(self.cluster.mounts))
 
     def kill_client(self, number):
-        self.cluster.kill(f"client{number}")
+        with self.cluster.connected:  # The new mount needs an MDS, and a cut cannot end while the shell waits for it.
+            self.cluster.kill(f"client{number}")
         self.kills += 1
         self.client_due = self.soon()
 
