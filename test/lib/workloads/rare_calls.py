@@ -251,6 +251,8 @@ def time_of_birth():
     checked(libc.statx(AT_FDCWD, b"born", 0, 0xfff, buffer), "statx")
     mask, = struct.unpack_from("I", buffer, 0)
     born, = struct.unpack_from("q", buffer, 0x50)
+    if not mask & 0x800 and tuple(map(int, os.uname().release.split(".")[:2])) < (6, 6):
+        return  # FUSE has no statx there.
     assert mask & 0x800 and abs(born - os.stat("born").st_ctime) < 2, (mask, born)
     os.utime("born", (1, 1))
     checked(libc.statx(AT_FDCWD, b"born", 0, 0xfff, buffer), "statx")

@@ -45,7 +45,7 @@ CALLS = {
     "open with O_TRUNC": lambda: os.close(os.open("f", os.O_WRONLY | os.O_TRUNC)),
     "chmod": lambda: os.chmod("f", 0o600),
     "chown": lambda: os.chown("f", 3, 3),
-    "set an attribute": lambda: os.setxattr("f", "user.x", b"x"),
+    "set an attribute": lambda: os.setxattr("f", "trusted.x", b"x"),  # A tmpfs has user attributes from Linux 6.6 on.
     "link": lambda: os.link("f", "d/f"),
     "unlink one of two names": lambda: os.unlink("f2"),
     "rename": lambda: os.rename("f", "d/f"),
