@@ -42,7 +42,10 @@ inline constexpr FeatureLevel kLevelBackups = 10;
 // The parameter write-behind, and more kinds of changes in a batch.
 inline constexpr FeatureLevel kLevelWriteBehind = 11;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelWriteBehind;
+// Directories have totals, and the other records and requests for large clusters.
+inline constexpr FeatureLevel kLevelScale = 12;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelScale;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {
