@@ -286,9 +286,10 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
 
   uint32_t connectionsMax = connectionLimit(config, process.descriptorsMax());
   setDefaultIoBackend(parseIoBackend(lowerCase(config.ioBackend)).value_or(IoBackend::kAuto));
+  const auto group = std::make_shared<WorkerGroup>(config.workers);
   std::vector<std::unique_ptr<WorkerThread>> workers;
   for (uint32_t i = 0; i < config.workers; ++i) {
-    WorkerConfig worker{.number = i, .count = config.workers};
+    WorkerConfig worker{.number = i, .count = config.workers, .group = group};
     worker.connectionsMax = std::max(1u, connectionsMax / config.workers);
     worker.idleTimeout = std::chrono::seconds(config.idleSeconds);
     worker.spinMicroseconds = config.spinMicroseconds;

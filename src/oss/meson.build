@@ -1,7 +1,7 @@
 # All but the control connection and main: no kj.
 oss_core_lib = static_library('oss_core',
   'data/connection.cc', 'data/data_worker.cc', 'data/frame_reader.cc', 'data/lender.cc', 'data/request.cc',
-  'data/session_table.cc',
+  'data/session_table.cc', 'data/worker_group.cc',
   'loop/buffer_pool.cc', 'loop/cached_range.cc', 'loop/reactor.cc', 'loop/socket_writer.cc',
   'store/block_set.cc', 'store/block_sums.cc', 'store/object_index.cc', 'store/object_list.cc', 'store/object_record.cc',
   'store/object_store.cc', 'store/object_store_state.cc', 'store/object_store_sums.cc', 'store/object_store_sync.cc',

@@ -99,6 +99,9 @@ void fillWorker(MetricsPage& page, const std::string& number, const WorkerStatis
   page.gauge("trainfs_oss_requests_executing",
              "Number of requests that are executing or waiting for other requests.", labels,
              static_cast<double>(figures.executing.value()));
+  page.counter("trainfs_oss_requests_forwarded_total",
+               "Requests that the worker has received for objects of another worker.", labels,
+               figures.forwarded.value());
   page.gauge("trainfs_oss_dirty_objects",
              "Number of objects whose checksums would be recomputed after a crash.", labels,
              static_cast<double>(figures.dirtyObjects.value()));

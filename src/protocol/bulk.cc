@@ -74,7 +74,8 @@ bool isChangeOrSync(BulkOp op) {
 }
 
 std::string checkRequestExtent(BulkOp op, const BulkExtent& extent) {
-  uint32_t known = op == BulkOp::kRead ? kExtentMustExist | kExtentVerify : kExtentMustExist;
+  uint32_t known = kExtentMustExist;
+  if (op == BulkOp::kRead) known |= kExtentVerify | kExtentHot;
   if (op == BulkOp::kWrite) known |= kExtentKeepReserve | kExtentWantsSpace | kExtentSpaceGranted;
   if (op == BulkOp::kClone) known = kExtentSource;
   if (extent.flags & ~known) return "unknown flags " + number(extent.flags);
@@ -111,7 +112,8 @@ std::string checkExtent(const BulkHeader& header, const BulkExtent& extent) {
            " overflows";
   if (!reply) return checkRequestExtent(header.op, extent);
   const uint32_t grantBits = header.op == BulkOp::kWrite ? ~uint32_t{0} << kSpaceGrantShift : 0;
-  if (extent.flags & ~(kExtentMustExist | kExtentMissing | grantBits))
+  const uint32_t readBits = header.op == BulkOp::kRead ? kExtentHot : 0;
+  if (extent.flags & ~(kExtentMustExist | kExtentMissing | grantBits | readBits))
     return "unknown flags " + number(extent.flags);
   return "";
 }

@@ -128,6 +128,7 @@ inline size_t mendHead(std::span<uint8_t> bytes) {
     extent.flags = given.flags & (reply ? kExtentMustExist | kExtentMissing : kExtentMustExist);
     if (header.op == BulkOp::kWrite && header.version == kBulkVersionShared && !reply)
       extent.flags |= given.flags & kExtentKeepReserve;
+    if (header.op == BulkOp::kRead) extent.flags |= given.flags & kExtentHot;
     std::memcpy(bytes.data() + sizeof header + i * sizeof extent, &extent, sizeof extent);
     bytesOfAll += extent.lengthBytes;
     pieces += blockPieces(extent.offsetBytes, extent.lengthBytes);

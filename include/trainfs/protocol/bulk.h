@@ -14,6 +14,7 @@
 // OST; all its frames have version 4 and name their OST in `ost`. A client uses it like this:
 //
 //   1. Connect to the data port of workerOf(object). OSTs with the same host and port share it.
+//      From feature level 12 on, any port of the OSS will do.
 //   2. For each channel, when first needed: send kHello with session, epoch, ost, chain (= ost),
 //      lane = channelLane(ost, n) and a requestId of its own. Wait for the reply with that ID;
 //      other channels need not wait. kRetry: send it again later. kStaleSession: the session ended.
@@ -104,6 +105,9 @@ inline constexpr uint32_t kExtentSource = 16;
 inline constexpr uint32_t kExtentWantsSpace = 32;
 // Write request, feature level 11: the client has acknowledged the write under its space grant.
 inline constexpr uint32_t kExtentSpaceGranted = 64;
+// Feature level 12. Read request: the client understands this flag. Reply: many clients read the
+// object, so they should spread over its copies and over the ports.
+inline constexpr uint32_t kExtentHot = 128;
 
 // In a reply to kExtentWantsSpace, the flags from this bit on count the grant in units.
 inline constexpr unsigned kSpaceGrantShift = 8;
@@ -227,7 +231,7 @@ struct ServerTimes {
 uint32_t encodeTimes(const ServerTimes& times);
 ServerTimes decodeTimes(uint32_t times);
 
-// Which of an OSS's data workers owns an object: every request for it goes to that worker's port,
+// Which of an OSS's data workers owns an object: that worker executes every request for it,
 // so an object's state belongs to one thread and needs no lock.
 uint32_t workerOf(const ObjectId& object, uint32_t workers);
 

@@ -223,10 +223,9 @@ Task<> Channel::serve(std::shared_ptr<Channel> self, std::unique_ptr<Request> re
   } else {
     ++executing_;
     const auto execution = worker_.beginExecuting(*request);
-    Ost& ost = worker_.ost(request->ost);
-    reply = co_await perform(worker_.reactor(), worker_.store(request->ost),
-                             worker_.replicas(request->ost), ost.space, ost.name, *request);
+    reply = co_await worker_.execute(*request);
     worker_.endExecuting(execution);
+    if (!reply.payload.empty()) reply.buffer = std::move(request->buffer);
     if (--executing_ == 0 && closed_) worker_.connections().changed(session_);
   }
   worker_.reactor().ring().spinner().moved(bytes);

@@ -188,11 +188,13 @@ std::string Connection::checkFrame() {
   if (header.version != version_) return "frames of different versions";
   if (header.op == BulkOp::kHello) return greeted_ && !shared() ? "duplicate hello" : "";
   if (!greeted_) return "request received before the hello";
-  for (auto& extent : reader_.extents()) {
-    ObjectId object = decodeObjectId(extent.object);
-    if (!worker_.owns(object) && (extent.flags & kExtentSource) == 0)
-      return "request for object " + objectIdHex(object) + ", which another port serves";
-  }
+  const auto extents = reader_.extents();
+  const bool forwards = shared() && worker_.forwards() && !extents.empty();
+  const uint32_t owner = forwards ? worker_.ownerOf(extents.front()) : worker_.number();
+  for (auto& extent : extents)
+    if (worker_.ownerOf(extent) != owner && (extent.flags & kExtentSource) == 0)
+      return "request for object " + objectIdHex(decodeObjectId(extent.object)) +
+             ", which another port serves";
   return "";
 }
 

@@ -9,6 +9,7 @@
 #include "oss/disk/threaded_disk_queue.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
 
@@ -63,6 +64,7 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
                       .limits = config.chainLimits}));
     peerServer_.addOst(ost->target.index, *replicas_.back());
   }
+  if (config_.group) config_.group->join(*this);
 }
 
 void DataWorker::followChains() {
@@ -95,6 +97,29 @@ std::optional<uint32_t> DataWorker::findOst(uint32_t chain) const {
 
 bool DataWorker::owns(const ObjectId& object) const {
   return workerOf(object, config_.count) == config_.number;
+}
+
+uint32_t DataWorker::ownerOf(const BulkExtent& extent) const {
+  return workerOf(decodeObjectId(extent.object), config_.count);
+}
+
+Task<Reply> DataWorker::execute(Request& request) {
+  const uint32_t owner = ownerOf(request.extents.front());
+  if (owner == config_.number) return executeOwn(request);
+  statistics_.forwarded.add();
+  return config_.group->forward(reactor_, owner, request);
+}
+
+Task<Reply> DataWorker::executeOwn(Request& request) {
+  if (request.header.op == BulkOp::kRead) {
+    const BulkExtent& first = request.extents.front();
+    const ObjectId object = decodeObjectId(first.object);
+    recentReads_.add(object, request.header.session, request.received);
+    request.isHot = (first.flags & kExtentHot) != 0 && recentReads_.isHot(object, request.received);
+  }
+  Ost& target = ost(request.ost);
+  return perform(reactor_, store(request.ost), replicas(request.ost), target.space, target.name,
+                 request);
 }
 
 void DataWorker::run() {
@@ -275,6 +300,15 @@ Task<> DataWorker::cleanStores() {
   cleaned_ = true;
 }
 
+// Posted calls run in order, so all forwarded requests count as tasks when this returns.
+void DataWorker::leaveGroup() {
+  if (!config_.group) return;
+  config_.group->leave(*this);
+  bool drained = false;
+  reactor_.post([&drained] { drained = true; });
+  reactor_.runUntil([&] { return drained; });
+}
+
 void DataWorker::shutDown() {
   using Clock = std::chrono::steady_clock;
   acceptor_.stop();
@@ -288,6 +322,7 @@ void DataWorker::shutDown() {
       connections_.forEach([](Connection& each) { each.close("this server is stopping"); });
     return connections_.size() == 0;
   });
+  leaveGroup();
   reactor_.runUntil([&] {
     return tasks_ == 0 && peerServer_.idle() && peerClient_.idle() &&
            std::ranges::all_of(replicas_, [](auto& replicas) { return replicas->idle(); });

@@ -25,7 +25,9 @@
 #include "oss/data/connection_table.h"
 #include "oss/data/lender.h"
 #include "oss/data/listener.h"
+#include "oss/data/recent_reads.h"
 #include "oss/data/statistics.h"
+#include "oss/data/worker_group.h"
 #include "oss/peer/peer_client.h"
 #include "oss/peer/peer_server.h"
 #include "oss/store/ost.h"
@@ -44,6 +46,7 @@ struct WorkerConfig {
   std::shared_ptr<auth::Keyring> keyring;  // null: no key, ever
   uint32_t handshakesMax = 256;            // of this worker, at a time
   bool diskThreads = false;                // see ThreadedDiskQueue
+  std::shared_ptr<WorkerGroup> group;      // null: its port serves only its own objects
 };
 
 class DataWorker {
@@ -70,6 +73,12 @@ class DataWorker {
   Ost& ost(uint32_t number) { return *osts_[number]; }
   std::optional<uint32_t> findOst(uint32_t chain) const;
   bool owns(const ObjectId& object) const;
+  uint32_t ownerOf(const BulkExtent& extent) const;
+  bool forwards() const { return config_.group != nullptr; }
+  // Runs an admitted request, here or on the worker that owns its objects.
+  Task<Reply> execute(Request& request);
+  // The same for a request whose objects are this worker's. Any worker may have received it.
+  Task<Reply> executeOwn(Request& request);
   uint32_t number() const { return config_.number; }
   uint64_t nextSerial() { return nextSerial_++; }
   // Counted by the channels: requests that wait or execute, and those that execute.
@@ -116,6 +125,7 @@ class DataWorker {
   void abandonStuckRequests();
   void publish();
   void shutDown();
+  void leaveGroup();
   Task<> cleanStores();
 
   const WorkerConfig config_;
@@ -136,7 +146,8 @@ class DataWorker {
   std::list<Lender> lenders_;  // one per OST
   std::vector<uint32_t> requests_;  // one per OST
   std::vector<std::byte> scratch_ = std::vector<std::byte>(4 * kBlockBytes);
-  std::list<Request*> executing_;
+  std::list<Request*> executing_;  // those that this worker has received
+  RecentReads recentReads_;        // of its own objects
   uint64_t nextSerial_ = 1;
   uint32_t tasks_ = 0;   // by start()
   bool stopping_ = false, cleaned_ = false;

@@ -391,6 +391,7 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
     co_return refuse(request.header, status, status == BulkStatus::kIoError ? outcome.error : 0);
   }
   if (op == BulkOp::kWrite) renewSpaceGrant(space, replicas, request, outcomes);
+  if (request.isHot) outcomes.front().extent.flags |= kExtentHot;
   Reply reply{.head = encodeHead(replyHeader(request.header), outcomes)};
   if (op != BulkOp::kRead) co_return reply;
   for (auto& outcome : outcomes) {
@@ -398,7 +399,6 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
     if (!read.data.empty()) reply.payload.emplace_back(read.data);
     if (read.cached.file) reply.payload.emplace_back(std::move(read.cached));
   }
-  reply.buffer = std::move(request.buffer);
   co_return reply;
 }
 

@@ -1,4 +1,4 @@
-// One bulk request from its frame to its reply. Belongs to one data worker.
+// One bulk request from its frame to its reply. Belongs to the data worker that received it.
 #pragma once
 
 #include <chrono>
@@ -40,6 +40,7 @@ struct Request {
   std::chrono::steady_clock::time_point received;  // less what it waited for its buffer
   std::chrono::nanoseconds stored{0};              // in the object store
   bool hasSpace = false;                           // a space grant covers this write
+  bool isHot = false;                              // the reply to this read has kExtentHot
 
   bool keepsReserve() const;  // some extent has kExtentKeepReserve
   bool isChange() const {
@@ -63,8 +64,8 @@ struct Reply {
 // Answers `request` with a status and nothing else.
 Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode = 0);
 
-// Runs an admitted request (not a hello or reservation) against the objects of its OST. Its buffer
-// goes back to the pool as soon as nobody needs it.
+// Runs an admitted request (not a hello or reservation) against the objects of its OST. The
+// reply's payload may be in the request's buffer, which stays with the request.
 Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, SpaceGauge& space,
                     const std::string& ostName, Request& request);
 

@@ -20,7 +20,8 @@ struct WorkerStatistics {
   explicit WorkerStatistics(size_t osts) : osts(osts) {}
 
   std::chrono::system_clock::time_point since = std::chrono::system_clock::now();
-  std::vector<Operations> osts;
+  std::vector<Operations> osts;  // of the requests that this worker has received
+  Counter forwarded;             // those of them that another worker executes
 
   // Once a second.
   Gauge connections, executing, dirtyObjects, openDescriptors;
