@@ -59,7 +59,7 @@ class Cluster:
         for name in self.mdss:
             nodes[name]["mdts"] = MDTS
         for index, name in enumerate(self.osts):
-            nodes[name] |= {"index": index, "workers": 1}
+            nodes[name] |= {"index": index, "workers": 1 + index % 2}
         return nodes
 
     def _add(self, nodes):

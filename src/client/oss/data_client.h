@@ -61,6 +61,9 @@ struct DataClientOptions {
   // If this is more than `workers`, the ports spread over so many threads, at most 16. Each port
   // still has `workers` of them, so the connections and lanes stay the same.
   uint32_t threads = 0;
+  // From kLevelScale on, one connection to an OSS serves all its objects; see PortChoice. Such a
+  // client cannot be the predecessor in fencePredecessor().
+  bool fewConnections = false;
 
   uint32_t threadCount() const { return threads > workers ? threads : workers; }
 };

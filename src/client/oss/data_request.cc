@@ -103,6 +103,7 @@ void RequestPool::give(Request* request) {
   request->equalDenials = 0;
   request->deniedGrants = 0;
   request->replica = {};
+  request->hotTurn.reset();
   std::lock_guard lock(mutex_);
   if (free_.size() < kPooledRequests) {
     free_.emplace_back(request);

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "auth/grants.h"
@@ -105,7 +106,7 @@ struct Request {
   uint16_t mdt = 0;  // that has the file: it is sent in the session with that one
   ChainId chain;
   uint32_t ost = 0;           // the member of the chain that it is routed to
-  uint32_t port = 0;          // which data port of the OST all its objects belong to...
+  uint32_t port = 0;          // the data port of the OST that it is planned for or sent to...
   uint32_t portCount = 0;     // ...when the OST has so many; 0: not known yet
   uint32_t lane = 0;          // of a fence
   uint64_t id = 0;            // stays the same however often it is sent
@@ -122,6 +123,7 @@ struct Request {
   std::vector<Slice> slices;
   std::vector<uint64_t> sums;  // of a write
   ReplicaState replica;
+  std::optional<uint64_t> hotTurn;  // of a read of a hot object; see PortChoice::prepare()
 
   bool isChange() const { return modifiesObjects() || op == BulkOp::kSync; }
   bool modifiesObjects() const {

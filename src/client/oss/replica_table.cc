@@ -3,7 +3,9 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <bit>
 #include <mutex>
+#include <numeric>
 #include <tuple>
 #include <utility>
 
@@ -22,26 +24,18 @@ constexpr std::chrono::milliseconds kReferralGap{100};
 // Members count as equally fast unless their latencies differ by more than this.
 constexpr int kSlowerFactor = 3;
 constexpr std::chrono::milliseconds kSlowerMargin{2};
-constexpr uint64_t kHintTimeMask = (uint64_t{1} << 44) - 1;
-
-// The finalizer of SplitMix64.
-uint64_t scramble(uint64_t value) {
-  value = (value ^ (value >> 30)) * 0xbf58476d1ce4e5b9;
-  value = (value ^ (value >> 27)) * 0x94d049bb133111eb;
-  return value ^ (value >> 31);
-}
-
-uint64_t objectHash(const ObjectId& object) {
-  return scramble(std::hash<ObjectId>{}(object));
-}
-
-uint64_t hintTime(TimePoint when) {
-  return std::chrono::floor<std::chrono::milliseconds>(when.time_since_epoch()).count() &
-         kHintTimeMask;
-}
 
 constexpr uint8_t memberBit(uint32_t position) {
   return static_cast<uint8_t>(1u << position);
+}
+
+// The port rotates with the turn too. Skipping a member whenever both rotations start over makes
+// consecutive turns reach every pair of member and port.
+uint8_t memberInTurn(uint64_t turn, uint8_t members, uint32_t ports) {
+  const uint32_t count = std::popcount(members);
+  for (uint64_t left = (turn + (turn / std::lcm(count, ports))) % count; left > 0; --left)
+    members &= members - 1;
+  return static_cast<uint8_t>(std::countr_zero(members));
 }
 
 }  // namespace
@@ -79,6 +73,7 @@ void ReplicaTable::setMap(const ClusterMap& map) {
     view.lost = address.lost;
     if (address.ports.empty()) continue;
     view.hasAddress = true;
+    ost.ports = address.ports.size();
     moved |= ost.node != address.node || ost.rack != address.rack;
     ost.node = address.node;
     ost.rack = address.rack;
@@ -196,7 +191,7 @@ std::optional<std::chrono::milliseconds> ReplicaTable::chooseHead(Request& reque
     const bool resent = head != request.ost && std::exchange(request.replica.epoch, 0) != 0;
     if (resent && statistics_ != nullptr) ++statistics_->changesToNewHead;
     if (request.op != BulkOp::kSync)
-      preferHead(request.slices.front().object, now + kHeadAfterWrite);
+      headHints_.add(request.slices.front().object, now + kHeadAfterWrite);
   }
   request.ost = head;
   return std::nullopt;
@@ -230,7 +225,7 @@ std::optional<std::chrono::milliseconds> ReplicaTable::chooseReader(Request& req
 uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members candidates,
                            TimePoint now) const {
   const Slice& slice = request.slices.front();
-  const bool beingWritten = prefersHead(slice.object, now);
+  const bool beingWritten = headHints_.contains(slice.object, now);
   // Placement spreads the heads of a file's stripes evenly. If the stripes have to share OSTs, a
   // choice by hash would put several on one OST and leave others idle.
   const bool isWide = slice.stripes > 1 && slice.stripes * copiesOf(request.chain) > osts_.size();
@@ -246,8 +241,10 @@ uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members c
     const Ost& ost = *chain.members[i];
     // A read that has been delayed already does not serve as a probe.
     const bool probes = !request.replica.hasMoved && ost.health.isProbeDue(now);
+    // The nodes of a job often share a rack, whose one copy cannot serve them all.
+    const bool ignoresRack = request.hotTurn && ost.distance == Distance::kRack;
     tiers[i] = {!ost.in(request.mdt).active, probes ? 0 : ost.health.failures(),
-                beingWritten && i != 0, ost.distance};
+                beingWritten && i != 0, ignoresRack ? Distance::kFar : ost.distance};
     if (!bestTier || tiers[i] < *bestTier) bestTier = tiers[i];
   }
   std::array<std::optional<OstHealth::Duration>, kChainMembersMax> latencies;
@@ -258,29 +255,21 @@ uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members c
     latencies[i] = chain.members[i]->health.baseLatency(now);
     least = std::min(least, latencies[i].value_or(least));
   }
+  for (uint32_t i = 0; i < chain.serving; ++i)
+    if (latencies[i] && *latencies[i] > (kSlowerFactor * least) + kSlowerMargin)
+      candidates &= ~memberBit(i);
+  if (request.hotTurn && candidates != 0)
+    return memberInTurn(*request.hotTurn, candidates, chain.members.front()->ports);
   uint8_t chosen = 0;
   std::optional<uint64_t> lowest;
   for (uint32_t i = 0; i < chain.serving; ++i) {
-    const bool slower = latencies[i] && *latencies[i] > (kSlowerFactor * least) + kSlowerMargin;
-    if ((candidates & memberBit(i)) == 0 || slower) continue;
+    if ((candidates & memberBit(i)) == 0) continue;
     const uint64_t weight = headWinsTie && i == 0 ? 0 : scramble(seed + chain.members[i]->index);
     if (lowest && weight >= *lowest) continue;
     lowest = weight;
     chosen = static_cast<uint8_t>(i);
   }
   return chosen;
-}
-
-void ReplicaTable::preferHead(const ObjectId& object, TimePoint until) {
-  const uint64_t hash = objectHash(object);
-  headHints_[hash % kHeadHints].store((hash & ~kHintTimeMask) | hintTime(until),
-                                      std::memory_order_relaxed);
-}
-
-bool ReplicaTable::prefersHead(const ObjectId& object, TimePoint now) const {
-  const uint64_t hash = objectHash(object);
-  const uint64_t hint = headHints_[hash % kHeadHints].load(std::memory_order_relaxed);
-  return ((hint ^ hash) & ~kHintTimeMask) == 0 && hintTime(now) < (hint & kHintTimeMask);
 }
 
 // ---- Moving a read ----
@@ -332,7 +321,7 @@ void ReplicaTable::referToHead(Request& request, TimePoint now) {
   ReplicaState& state = request.replica;
   // If the referral comes from the supposed head, the row is stale and any other may be the head.
   state.tried |= state.position == 0 ? memberBit(0) : static_cast<Members>(~memberBit(0));
-  preferHead(request.slices.front().object, now + kHeadAfterReferral);
+  headHints_.add(request.slices.front().object, now + kHeadAfterReferral);
   if (now - referredAt_.exchange(now) > kReferralGap) referrals_ = 0;
   if (++referrals_ >= kReferralsOfNewData) readsNewDataUntil_ = now + kHeadAfterReferral;
   if (statistics_ != nullptr) ++statistics_->readsReferred;

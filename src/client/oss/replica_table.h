@@ -14,6 +14,7 @@
 
 #include "client/base/striped_mutex.h"
 #include "client/oss/data_request.h"
+#include "client/oss/object_hints.h"
 #include "client/oss/ost_health.h"
 #include "trainfs/protocol/cluster_map.h"
 
@@ -94,7 +95,7 @@ class ReplicaTable {
     bool hasAddress = false, active = false, lost = false;
   };
   struct Ost {
-    uint32_t index = 0;
+    uint32_t index = 0, ports = 1;
     std::string node, rack;
     Distance distance = Distance::kFar;
     std::vector<OstView> views;  // by MDT
@@ -118,8 +119,6 @@ class ReplicaTable {
   std::optional<std::chrono::milliseconds> chooseReader(Request& request, Chain& chain,
                                                         TimePoint now);
   uint8_t best(const Request& request, const Chain& chain, Members candidates, TimePoint now) const;
-  void preferHead(const ObjectId& object, TimePoint until);
-  bool prefersHead(const ObjectId& object, TimePoint now) const;
 
   const std::string node_, rack_;
   const uint64_t salt_;  // clients on different nodes choose differently among equal members
@@ -129,9 +128,7 @@ class ReplicaTable {
   std::unordered_map<uint32_t, Ost> osts_;
   std::unordered_map<uint32_t, Chain> chains_;
 
-  // Objects that are being written, by hash: a tag and an expiry time. A collision loses a hint.
-  static constexpr size_t kHeadHints = 4096;
-  std::array<std::atomic<uint64_t>, kHeadHints> headHints_{};
+  ObjectHints headHints_;  // objects that are being written
   // Referrals in quick succession. They are only a hint, so threads may race.
   std::atomic<uint32_t> referrals_{0};
   std::atomic<TimePoint> referredAt_{}, readsNewDataUntil_{};

@@ -22,6 +22,7 @@ constexpr std::chrono::seconds kRefusalReportEvery{10};
 RequestRouter::RequestRouter(const DataClientOptions& options)
     : options_(options),
       replicas_(options),
+      ports_(options),
       keys_(options.keyring, options.grants, options.encrypt) {
   for (uint32_t i = 0; i < options_.threadCount(); ++i)
     workers_.push_back(std::make_unique<DataWorker>(*this, options_));
@@ -62,6 +63,7 @@ void RequestRouter::setMap(ClusterMap map) {
     anyLost_.store(!lost_.empty(), std::memory_order_release);
     if (upgraded)
       for (auto& [key, endpoint] : endpoints_) retarget(endpoint);
+    if (map.featureLevel >= kLevelScale) ports_.allowAnyPort();
   }
   unpark();
 }
@@ -73,6 +75,7 @@ void RequestRouter::setEndpoint(uint16_t mdt, OstAddress ost) {
   bool moved = false;
   if (!ost.ports.empty()) {
     moved = endpoint.host != ost.host || endpoint.ports != ost.ports;
+    if (moved) ports_.moveOst(ost);
     endpoint.host = std::move(ost.host);
     endpoint.ports = std::move(ost.ports);
     endpoint.chainVersion = ost.chainVersion;
@@ -171,6 +174,7 @@ void RequestRouter::connectionRefused(const std::string& name, uint32_t limit) {
 }
 
 void RequestRouter::setSession(Session session) {
+  ports_.setSession(session.id);
   {
     std::lock_guard lock(sessionMutex_);
     sessions_[session.id.mdt()] = session;
@@ -293,17 +297,14 @@ void RequestRouter::route(Request* request) {
   for (;;) {
     DataWorker& worker = anyWorker(request->id);
     const bool replicated = isReplicated(request->chain);
+    ports_.prepare(*request);
     if (replicated)
       if (auto delay = replicas_.choose(*request, std::chrono::steady_clock::now()))
         return worker.park(request, *delay);
     uint32_t ports = portCount(request->mdt, ChainId{request->ost});
     if (ports == 0 || worker.stopping() || isLost(*request)) return worker.park(request, kMapPoll);
-    if (replicated) {
-      request->portCount = ports;
-      request->port = workerOf(request->slices.front().object, ports);
-    } else if (ports != request->portCount) {
-      return split(request);
-    }
+    if (!replicated && ports != request->portCount) return split(request);
+    request->portCount = ports;
     OssChannel* channel = choose(*request);
     if (channel != nullptr && channel->submit(request)) return;
     // There is a new map, or the client is stopping. The next round sees either.
@@ -326,43 +327,64 @@ uint32_t RequestRouter::leastBusyWorker(const Request& request) {
   return best;
 }
 
-// The least busy lane of that worker, or of the best link if there are several. If the ports spread
-// over more threads, the least busy of all lanes. Null if the OST's ports have changed.
-OssChannel* RequestRouter::choose(const Request& request) {
-  uint32_t first = spreadsPorts() ? 0 : leastBusyWorker(request) * options_.lanesPerWorker;
+// The first and the end of the lanes to choose from: those of the best link if there are several,
+// else those of the least busy worker, or all if the ports spread over more threads. The caller
+// holds endpointsMutex_.
+std::pair<uint32_t, uint32_t> RequestRouter::lanesFor(const Request& request,
+                                                      const Endpoint& endpoint) {
+  if (endpoint.links) {
+    const TimePoint now = std::chrono::steady_clock::now();
+    probeLinks(targetOf(endpoint, ports_.portOf(request, 0)).address, now);
+    if (!ports_.affords(std::max<size_t>(lanes(), endpoint.addresses.size() + 1))) {
+      const uint32_t lane = endpoint.links->laneOfFirstLink();
+      return {lane, lane + 1};
+    }
+    if (auto lane = endpoint.links->chooseLane(now)) return {*lane, *lane + 1};
+  }
+  if (ports_.keepsFewConnections()) {
+    const OssChannel* channel = endpoint.channelAt(ports_.portOf(request, 0) * lanesMax());
+    const bool isBusy = channel != nullptr && PortChoice::isBacklog(request, channel->load());
+    return {0, isBusy && ports_.affords(lanes()) ? lanes() : 1};
+  }
+  if (spreadsPorts()) return {0, lanes()};
+  const uint32_t first = leastBusyWorker(request) * options_.lanesPerWorker;
+  return {first, first + options_.lanesPerWorker};
+}
+
+// The least busy of those lanes. Sets the request's port. Null if the OST's ports have changed.
+OssChannel* RequestRouter::choose(Request& request) {
   auto lock = endpointsMutex_.share();
   const Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
   if (endpoint.ports.size() != request.portCount) return nullptr;
-  uint32_t end = spreadsPorts() ? lanes() : first + options_.lanesPerWorker;
-  if (endpoint.links) {
-    const TimePoint now = std::chrono::steady_clock::now();
-    probeLinks(targetOf(endpoint, request.port).address, now);
-    if (auto lane = endpoint.links->chooseLane(now)) {
-      first = *lane;
-      end = first + 1;
-    }
-  }
+  const auto [first, end] = lanesFor(request, endpoint);
   OssChannel* best = nullptr;
   for (uint32_t lane = first; lane < end; ++lane) {
     if (best != nullptr && best->load() == 0) break;
-    size_t at = request.port * lanesMax() + lane;
-    OssChannel* channel = at < endpoint.channels.size() ? endpoint.channels[at].get() : nullptr;
+    const uint32_t port = ports_.portOf(request, lane);
+    OssChannel* channel = endpoint.channelAt(port * lanesMax() + lane);
     if (channel == nullptr) {
       lock.unlock();
+      request.port = port;
       return createChannel(request, lane);
     }
-    if (best == nullptr || channel->load() < best->load()) best = channel;
+    if (best != nullptr && channel->load() >= best->load()) continue;
+    best = channel;
+    request.port = port;
   }
   return best;
 }
 
 // The caller holds endpointsMutex_ exclusively.
-DataWorker& RequestRouter::workerOfLane(const OssAddress& address, uint32_t lane) {
+DataWorker& RequestRouter::workerOfLane(const Endpoint& endpoint, const OssAddress& address,
+                                        uint32_t lane) {
+  const auto numberOf = [&](uint16_t port) {
+    return portNumbers_.try_emplace({endpoint.host, port}, portNumbers_.size()).first->second;
+  };
   size_t first = 0;
-  if (spreadsPorts()) {
-    auto port = portNumbers_.try_emplace({address.host, address.tcpPort}, portNumbers_.size());
-    first = port.first->second * options_.workers;
-  }
+  if (ports_.keepsFewConnections())
+    first = numberOf(endpoint.ports.front());
+  else if (spreadsPorts())
+    first = numberOf(address.tcpPort) * options_.workers;
   return anyWorker(first + (lane < lanes() ? lane / options_.lanesPerWorker : lane));
 }
 
@@ -374,7 +396,7 @@ OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) 
   auto& channel = endpoint.channels[at];
   if (channel) return channel.get();
   const OssTarget target = targetOf(endpoint, request.port);
-  channel = std::make_unique<OssChannel>(*this, workerOfLane(target.address, lane),
+  channel = std::make_unique<OssChannel>(*this, workerOfLane(endpoint, target.address, lane),
                                          ChannelKey{request.mdt, request.ost, lane}, target);
   return channel.get();
 }

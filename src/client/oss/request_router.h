@@ -18,6 +18,7 @@
 #include "client/base/striped_mutex.h"
 #include "client/oss/connection/oss_channel.h"
 #include "client/oss/data_request.h"
+#include "client/oss/port_choice.h"
 #include "client/oss/replica_table.h"
 #include "client/transport/bulk_keys.h"
 #include "trainfs/base/name_resolver.h"
@@ -55,6 +56,7 @@ class RequestRouter {
   bool isDown(uint16_t mdt, ChainId chain) const;
   ReplicaTable& replicas() { return replicas_; }
   const ReplicaTable& replicas() const { return replicas_; }
+  PortChoice& ports() { return ports_; }
   BulkKeys& keys() { return keys_; }
   RequestPool& pool() { return pool_; }
   // Smaller once an OSS has had several links up, so that one synchronous request uses them all.
@@ -113,13 +115,18 @@ class RequestRouter {
     std::shared_ptr<OssLinks> links;     // null: it has one address
     // At [port * lanesMax() + lane], created on first use. Never shrinks.
     std::vector<std::unique_ptr<OssChannel>> channels;
+
+    OssChannel* channelAt(size_t at) const {
+      return at < channels.size() ? channels[at].get() : nullptr;
+    }
   };
   using EndpointKey = std::pair<uint16_t, uint32_t>;  // MDT, OST
   OssTarget targetOf(const Endpoint& endpoint, size_t port) const;
   void retarget(Endpoint& endpoint);
   void setEndpoint(uint16_t mdt, OstAddress ost);
   std::shared_ptr<OssLinks> linksOf(const Endpoint& endpoint);
-  OssChannel* choose(const Request& request);
+  OssChannel* choose(Request& request);
+  std::pair<uint32_t, uint32_t> lanesFor(const Request& request, const Endpoint& endpoint);
   uint32_t leastBusyWorker(const Request& request);
   std::optional<uint32_t> lanesInUse(const Request& request) const;
   void routeFence(Request* request);
@@ -130,11 +137,12 @@ class RequestRouter {
   // An OSS gets further lanes if the client reaches it over more links than lanes().
   uint32_t lanesMax() const { return std::max<uint32_t>(lanes(), kOstAddressesMax); }
   bool spreadsPorts() const { return options_.threads > options_.workers; }
-  DataWorker& workerOfLane(const OssAddress& address, uint32_t lane);
+  DataWorker& workerOfLane(const Endpoint& endpoint, const OssAddress& address, uint32_t lane);
 
   const DataClientOptions options_;
   RequestPool pool_;
   ReplicaTable replicas_;
+  PortChoice ports_;
   BulkKeys keys_;
   std::vector<std::unique_ptr<DataWorker>> workers_;
   std::atomic<uint64_t> nextRequestId_{1};
@@ -150,7 +158,7 @@ class RequestRouter {
   // By hosts and ports, so the OSTs of one OSS share an entry.
   std::map<std::pair<std::vector<std::string>, std::vector<uint16_t>>, std::weak_ptr<OssLinks>>
       links_;
-  // By host and port, in the order of first use. Only if spreadsPorts().
+  // By host and port, in the order of first use. Only if spreadsPorts(), or with few connections.
   std::map<std::pair<std::string, uint16_t>, size_t> portNumbers_;
   std::atomic<bool> anyLost_{false};
   bool shareConnections_ = false;              // a map has had the feature level for it

@@ -142,6 +142,11 @@ std::optional<uint32_t> OssLinks::chooseLane(TimePoint now) const {
   return std::ranges::min_element(candidates.begin(), candidates.begin() + count, {}, cost)->lane;
 }
 
+uint32_t OssLinks::laneOfFirstLink() const {
+  const std::scoped_lock lock(mutex_);
+  return up_.empty() ? 0 : (up_.size() - (rotation_ % up_.size())) % up_.size();
+}
+
 void OssLinks::transferred(Link link, uint32_t bytes, TimePoint from, TimePoint now) {
   constexpr double kDecay = 15.0 / 16;
   if (bytes < kSampleBytesLeast) return;

@@ -65,6 +65,8 @@ class OssLinks {
   // The lane for the next request: the least busy one of the link that would finish it first.
   // Empty unless several links are up.
   std::optional<uint32_t> chooseLane(TimePoint now) const;
+  // A lane of the first link that is up, for a client that can have only one connection.
+  uint32_t laneOfFirstLink() const;
   // The requests that are queued or unanswered in a lane.
   std::atomic<uint32_t>& load(uint32_t lane) { return loads_[lane]; }
   // `bytes` have crossed the link. They could not have started before `from`.

@@ -74,7 +74,8 @@ client::DataClientOptions dataOptions(const Options& options) {
           .connectionsMax = connectionLimit(),
           .node = options.node.empty() ? ownHostName() : options.node,
           .rack = options.rack,
-          .encrypt = options.encrypt};
+          .encrypt = options.encrypt,
+          .fewConnections = true};
 }
 
 std::shared_ptr<auth::Keyring> loadKeyring(const Options& options) {

@@ -487,6 +487,7 @@ void OssConnection::handleReply(const ReplyHead& reply) {
 void OssConnection::finishRead(Request& request, const ReplyHead& reply) {
   request.channel->progress.at = request.answeredAt = std::chrono::steady_clock::now();
   measureLink(request, std::min(request.payloadBytes, reply.header.payloadBytes));
+  router_.ports().noteReply(request, reply.extents[0]);
   mux_.settle(&request, rules_.afterRead(request, reply));
 }
 
