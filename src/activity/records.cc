@@ -27,6 +27,7 @@ void FileUse::add(const FileUse& more) {
   sizeBytes = more.sizeBytes;
   stripes = more.stripes;
   chain = more.chain;
+  shape = more.shape;
 }
 
 void addFile(std::vector<FileUse>& files, const FileUse& more) {

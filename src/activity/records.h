@@ -22,6 +22,19 @@ inline constexpr size_t kDemandsPerReportMax = 256;
 inline constexpr const char* kProfileVariable = "TRAINFS_PROFILE";
 inline constexpr const char* kUnknownJob = "(unknown)";
 
+// Smaller files are not worth restriping.
+inline constexpr uint64_t kRestripeBytesMin = 64 * kMiB;
+
+// What decides whether a file should be restriped. Older programs do not report it.
+struct FileShape {
+  // Of the component with the most data on each stripe: the stripes that have data, and the first.
+  uint32_t stripes = 0;  // 0: unknown, or the data is on the MDT
+  ChainId chain = {};
+  // Of the last component that has objects. A migration keeps these two.
+  uint64_t stripeBytes = 0;
+  std::string pool = {};
+};
+
 struct FileUse {
   InodeId inode;
   uint64_t readBytes = 0, writtenBytes = 0, requests = 0, microseconds = 0;
@@ -31,6 +44,7 @@ struct FileUse {
   ChainId chain = {};
   uint32_t threads = 0, mounts = 0;
   std::string job = {}, path = {};  // only in a View; the path may be empty
+  FileShape shape = {};
 
   uint64_t bytes() const { return readBytes + writtenBytes; }
   // Adds the four counters, and takes the newer layout.

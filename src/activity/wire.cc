@@ -49,6 +49,10 @@ void put(const FileUse& file, rpc::FileUse::Builder out) {
   out.setChain(file.chain.value);
   out.setThreads(file.threads);
   out.setMounts(file.mounts);
+  out.setShapeStripes(file.shape.stripes);
+  out.setShapeChain(file.shape.chain.value);
+  out.setStripeBytes(file.shape.stripeBytes);
+  if (!file.shape.pool.empty()) out.setPool(asData(file.shape.pool));
   if (!file.job.empty()) out.setJob(asData(file.job));
   if (!file.path.empty()) out.setPath(asData(file.path));
 }
@@ -65,7 +69,11 @@ FileUse take(rpc::FileUse::Reader in) {
           .threads = in.getThreads(),
           .mounts = in.getMounts(),
           .job = asText(in.getJob(), kJobNameBytesMax),
-          .path = asText(in.getPath())};
+          .path = asText(in.getPath()),
+          .shape = {.stripes = in.getShapeStripes(),
+                    .chain = {in.getShapeChain()},
+                    .stripeBytes = in.getStripeBytes(),
+                    .pool = asText(in.getPool(), kPoolNameBytesMax)}};
 }
 
 void put(const MountUse& mount, rpc::MountUse::Builder out) {

@@ -24,6 +24,10 @@ struct FileUse {
   mounts @9 :UInt32;
   job @10 :Data;
   path @11 :Data;
+  shapeStripes @12 :UInt32;  # these four are activity::FileShape
+  shapeChain @13 :UInt32;
+  stripeBytes @14 :UInt64;
+  pool @15 :Data;
 }
 
 struct JobUse {

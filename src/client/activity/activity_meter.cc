@@ -37,6 +37,39 @@ void divideAmongJobs(std::vector<activity::JobUse>& jobs, const activity::Usage&
   }
 }
 
+activity::FileShape shapeOfFile(const Layout& layout, uint64_t sizeBytes) {
+  activity::FileShape shape;
+  uint64_t mostBytes = 0;
+  for (const Component& component : layout.components) {
+    if (!component.instantiated()) continue;
+    shape.stripeBytes = component.stripeBytes;
+    shape.pool = component.pool;
+    if (component.startBytes >= sizeBytes) continue;
+    const uint64_t bytes = std::min(component.endBytes, sizeBytes) - component.startBytes;
+    const uint64_t stripes =
+        std::min<uint64_t>(component.chains.size(), ((bytes - 1) / component.stripeBytes) + 1);
+    if (bytes / stripes <= mostBytes) continue;
+    mostBytes = bytes / stripes;
+    shape.stripes = stripes;
+    shape.chain = component.chains.front();
+  }
+  return shape;
+}
+
+// A file that is read to its end is judged by its last component, which holds most of it.
+void describeLayout(Inode& inode, uint64_t lastEnd, activity::FileUse& file) {
+  const MutexLock lock(inode.mutex);
+  if (!inode.layout) return;
+  file.sizeBytes = std::max(inode.present().sizeBytes, lastEnd);
+  file.shape = shapeOfFile(*inode.layout, file.sizeBytes);
+  const auto index =
+      striping::componentAt(*inode.layout, std::max<uint64_t>(file.sizeBytes, 1) - 1);
+  if (!index) return;
+  const auto& chains = inode.layout->components[*index].chains;
+  file.stripes = chains.size();
+  if (!chains.empty()) file.chain = chains.front();
+}
+
 void mergeJob(activity::JobUse& into, const activity::JobUse& more) {
   into.usage += more.usage;
   for (const auto& file : more.files) {
@@ -212,20 +245,23 @@ void ActivityMeter::takeOsts(activity::Report& report) {
   for (const auto& ost : report.osts) pendingOsts_.erase(ost.index);
 }
 
-// A file that is read to its end is judged by its last component, which holds most of it.
+void ActivityMeter::rememberLayout(Inode& inode) {
+  activity::FileUse file{.inode = inode.id};
+  describeLayout(inode, 0, file);
+  if (file.sizeBytes < activity::kRestripeBytesMin) return;
+  const MutexLock lock(mutex_);
+  std::erase_if(remembered_, [&](const auto& each) { return each.inode == file.inode; });
+  if (remembered_.size() >= kFilesPerReportMax) remembered_.erase(remembered_.begin());
+  remembered_.push_back(std::move(file));
+}
+
 void ActivityMeter::describeFile(activity::FileUse& file) {
   const uint64_t lastEnd = std::exchange(file.sizeBytes, 0);
-  const auto inode = inodes_.find(file.inode);
-  if (!inode) return;
-  const MutexLock lock(inode->mutex);
-  if (!inode->layout) return;
-  file.sizeBytes = std::max(inode->present().sizeBytes, lastEnd);
-  const auto index =
-      striping::componentAt(*inode->layout, std::max<uint64_t>(file.sizeBytes, 1) - 1);
-  if (!index) return;
-  const auto& chains = inode->layout->components[*index].chains;
-  file.stripes = chains.size();
-  if (!chains.empty()) file.chain = chains.front();
+  if (const auto inode = inodes_.find(file.inode)) describeLayout(*inode, lastEnd, file);
+  if (file.sizeBytes != 0) return;
+  const MutexLock lock(mutex_);
+  const auto known = std::ranges::find(remembered_, file.inode, &activity::FileUse::inode);
+  if (known != remembered_.end()) file.add(*known);
 }
 
 std::string ActivityMeter::facts(Clock::time_point now) {

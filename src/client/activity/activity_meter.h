@@ -9,6 +9,7 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <vector>
 
 #include "activity/records.h"
 #include "client/activity/callers.h"
@@ -41,6 +42,9 @@ class ActivityMeter {
   Callers& callers() { return callers_; }
   Limiter& limiter() { return limiter_; }
   void count(Caller& caller, const CallEvent& event);
+  // For a large file whose inode may be dropped before the next report, as when the library closes
+  // it. The caller does not hold the inode's mutex.
+  void rememberLayout(Inode& inode);
 
   // Sends what has been counted, unless a report is in flight. It does not wait for the reply.
   void flush();
@@ -77,7 +81,8 @@ class ActivityMeter {
   bool isUrgent_ GUARDED_BY(mutex_) = false, isInFlight_ GUARDED_BY(mutex_) = false;
   std::chrono::milliseconds interval_ GUARDED_BY(mutex_){1000};
   Clock::time_point due_ GUARDED_BY(mutex_), silentUntil_ GUARDED_BY(mutex_);
-  int64_t clockAheadMs_ GUARDED_BY(mutex_) = 0;  // of the MDS's, at least
+  int64_t clockAheadMs_ GUARDED_BY(mutex_) = 0;                   // of the MDS's, at least
+  std::vector<activity::FileUse> remembered_ GUARDED_BY(mutex_);  // without counters; oldest first
 
   // Under reportMutex_, which comes before mutex_.
   std::mutex reportMutex_;

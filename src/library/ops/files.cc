@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "client/activity/activity_meter.h"
 #include "client/ops/data_ops.h"
 #include "client/ops/key_access.h"
 #include "library/ops/attributes.h"
@@ -21,6 +22,8 @@ using client::CallEvent;
 constexpr size_t kWriteBytesMax = 16 * kMiB;
 // A read of this size keeps the OSTs busy by itself, and read-ahead would only add a copy.
 constexpr size_t kLargeReadBytes = 4 * kMiB;
+// A read that crosses a multiple of this is of a file whose layout the activity report needs.
+constexpr uint64_t kRememberLayoutEveryBytes = 4 * kMiB;
 
 bool changesFile(int flags) {
   return (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0;
@@ -145,6 +148,8 @@ Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read) {
             });
   const auto bytes = co_await replied;
   event.bytes = bytes ? *bytes : 0;
+  if ((event.offsetBytes % kRememberLayoutEveryBytes) + event.bytes >= kRememberLayoutEveryBytes)
+    call.client().activity().rememberLayout(*file.inode());
   call.count(event);
   co_return bytes;
 }

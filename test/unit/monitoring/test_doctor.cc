@@ -133,6 +133,51 @@ TEST_CASE("a fault of a thousand mounts is listed a few times") {
   CHECK(exam.findings[4].evidence.back() == "995 more findings of this kind are not listed");
 }
 
+TEST_CASE("a hot file is named with a command that reaches all OSTs of its pool") {
+  auto seen = busyCluster();
+  for (auto& ost : seen.change.osts) ost.usage = ostLoad(ost.index == 0 ? 2000 : 0, 300, 500);
+  seen.change.fileWindowMilliseconds = 5000;
+  FileUse& file = seen.change.files.emplace_back(
+      FileUse{.inode = {9},
+              .readBytes = 2000 * kMiB,
+              .requests = 2000,
+              .sizeBytes = 2 * kGiB,
+              .stripes = 4,
+              .chain = {4},
+              .threads = 8,
+              .mounts = 8,
+              .path = "/mnt/a model",
+              .shape = {.stripes = 1, .chain = {0}, .stripeBytes = 4 * kMiB}});
+  const auto advice = [&] {
+    for (const auto& finding : examine(seen).findings)
+      if (finding.check == "striping") return finding.kind + ": " + finding.remedy;
+    return std::string();
+  };
+  CHECK(advice() == "single_stripe_file: tfs migrate -c -1 '/mnt/a model'");
+  file.shape = {.stripes = 2, .chain = {0}, .stripeBytes = kGiB};
+  CHECK(advice() == "hot_file: tfs migrate -c -1 -S 4M '/mnt/a model'");
+  seen.filesElsewhere[9] = "/a model";
+  CHECK(advice().ends_with("writable mount of fs: tfs migrate -c -1 -S 4M './a model'"));
+  seen.survey.status.config.pools = {{.name = "two", .osts = {0, 1}}};
+  file.shape.pool = "two";
+  CHECK(advice().empty());
+}
+
+TEST_CASE("a remedy names a file by a mount that shows it and can change it") {
+  const auto line = [](const char* source, const char* root, const char* point, const char* mode) {
+    return MountLine{
+        .root = root, .mountPoint = point, .options = mode, .type = "trainfs", .source = source};
+  };
+  const std::vector lines = {
+      line("other:/fs", "/", "/other", "rw"), line("mds:/fs", "/", "/all", "ro,nodev"),
+      line("mds:/fs/models", "/", "/models", "rw"), line("mds:/fs/home", "/ann", "/ann", "rw")};
+  const Mount mount = mountFrom("mds:/fs");
+  CHECK(writablePath(mount, lines, "/models/a") == "/models/a");
+  CHECK(writablePath(mount, lines, "/home/ann/a") == "/ann/a");
+  CHECK_FALSE(writablePath(mount, lines, "/models2/a"));
+  CHECK_FALSE(writablePath(mount, lines, ""));
+}
+
 TEST_CASE("a bundle loses keys and secret settings, and nothing else") {
   CHECK(
       withoutSecrets("a = 1\n-----BEGIN X-----\nkey\n-----END X-----\n#Alert-Webhook='https://x'\n"

@@ -1,9 +1,8 @@
-// The checks of `tfs doctor` for what jobs do: access patterns, striping and cache hits.
+// The checks of `tfs doctor` for what jobs do: access patterns and cache hits.
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
 
-#include "admin/cluster/chains.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
@@ -16,7 +15,6 @@ using namespace activity;
 
 constexpr double kStormOpsPerSecond = 500, kStormBytesPerOp = 512;
 constexpr double kSmallReadsPerSecond = 50;
-constexpr uint64_t kLargeFileBytes = 64 * kMiB;
 
 void checkMetadataStorm(Examination& exam, const std::string& job, const Usage& usage) {
   const Observation& seen = exam.seen;
@@ -90,45 +88,6 @@ void checkJobs(Examination& exam) {
                      : fmt::format("reads average {}, and {} are sequential",
                                    formatBytes(all[kReadBytes] / all[kReads]),
                                    formatPercent(ratio(all[kSequentialReads], all[kReads])))});
-}
-
-void checkStripes(Examination& exam) {
-  const Observation& seen = exam.seen;
-  const size_t osts = std::ranges::count_if(exam.status.osts, &TargetStatus::active);
-  for (const auto& file : seen.change.files) {
-    const auto holders = ostsOf(&exam.status, file.chain);
-    const double rate = ratio(file.bytes(), seen.change.fileWindowMilliseconds) * 1000;
-    if (file.stripes != 1 || file.sizeBytes < kLargeFileBytes ||
-        (file.mounts < 2 && file.threads < 4) || holders.empty() || holders.size() >= osts ||
-        file.bytes() < file.requests * 32 * kKiB || rate < kMiB)
-      continue;
-    // Caches may serve it, or its OSTs may be no busier than the others.
-    double onHolders = 0, onAll = 0;
-    for (const auto& ost : seen.change.osts) {
-      onAll += seen.perSecond(ost.usage.bytes());
-      if (std::ranges::count(holders, ost.index) != 0)
-        onHolders += seen.perSecond(ost.usage.bytes());
-    }
-    const double fairShare = ratio(holders.size(), osts);
-    if (onHolders < rate / 4 || rate < onHolders / 3 ||
-        onHolders < onAll * std::min(3 * fairShare, (1 + fairShare) / 2))
-      continue;
-    std::vector<std::string> names;
-    for (const uint32_t ost : holders) names.push_back(exam.ostName(ost));
-    exam.findings.push_back(
-        {{Rank::kSingleStripe, "striping", "single_stripe_file", "application"},
-         file.path,
-         fmt::format("{} is large and shared, but has only one stripe", file.path),
-         {fmt::format("it has {}; {} threads on {} mounts use it at {}, mostly of job {}",
-                      formatBytes(file.sizeBytes), file.threads, file.mounts, formatByteRate(rate),
-                      file.job),
-          fmt::format("it is on {}, with {} of the traffic of {} OSTs", listSome(names),
-                      formatPercent(onHolders / onAll), osts)},
-         "tfs migrate -c -1 " + shellWord(file.path),
-         rate});
-  }
-  exam.checks.push_back(
-      {"striping", fmt::format("{} busy files examined", seen.change.files.size())});
 }
 
 // Empty if a cache of the mount has room, so that the data must have been dropped for another
@@ -206,7 +165,7 @@ void checkCaches(Examination& exam) {
 
 void checkApplications(Examination& exam) {
   checkJobs(exam);
-  checkStripes(exam);
+  checkHotFiles(exam);
   checkCaches(exam);
 }
 

@@ -74,6 +74,7 @@ Examination examine(const Observation& seen);
 // Each adds its findings and its lines of the checklist.
 void checkResources(Examination& exam);
 void checkApplications(Examination& exam);
+void checkHotFiles(Examination& exam);  // part of checkApplications()
 void checkSetup(Examination& exam);
 
 // "a, b, c and 7 more"

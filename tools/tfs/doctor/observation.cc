@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <thread>
 #include <utility>
 
@@ -79,6 +80,42 @@ void compareMounts(Observation& seen, const activity::View& before) {
   }
 }
 
+void locateFiles(Observation& seen) {
+  fillMissingPaths(seen.mount, seen.change.files);
+  const auto lines = readMountLines();
+  for (auto& file : seen.change.files) {
+    const auto here = writablePath(seen.mount, lines, file.path);
+    if (!here) seen.filesElsewhere[file.inode.value] = file.path;
+    file.path = here.value_or(displayPath(seen.mount, file));
+  }
+}
+
+// Two file systems can have the same name, but not at the same server.
+bool isSameFileSystem(const Mount& one, const Mount& other) {
+  return one.fsname == other.fsname &&
+         std::ranges::find_first_of(one.servers, other.servers, [](const auto& a, const auto& b) {
+           return a.host == b.host && a.port == b.port;
+         }) != one.servers.end();
+}
+
+bool isMountedReadOnly(const Mount& mount, const std::vector<MountLine>& lines) {
+  const auto line =
+      std::ranges::find(lines.rbegin(), lines.rend(), mount.point, &MountLine::mountPoint);
+  const auto isReadOnly = [](const std::string& options) {
+    return (options + ",").starts_with("ro,");
+  };
+  return isReadOnly(line->options) || isReadOnly(line->superOptions);
+}
+
+// The source can name a directory of the file system, and a bind mount a directory of that.
+std::string directoryShownBy(const Mount& mount) {
+  const size_t end = mount.source.find(":/") + 2 + mount.fsname.size();
+  std::string top =
+      std::filesystem::path(mount.source.substr(end) + mount.root).lexically_normal().string();
+  if (top.ends_with('/')) top.pop_back();
+  return top;
+}
+
 Failure observeLoad(Observation& seen, std::chrono::seconds duration) {
   const Mount& mount = seen.mount;
   auto servers = readServers(mount);
@@ -104,13 +141,25 @@ Failure observeLoad(Observation& seen, std::chrono::seconds duration) {
   seen.change = activity::changeBetween(first.view, std::move(last.view));
   seen.seconds = std::max(static_cast<double>(seen.change.uptimeMilliseconds) / 1000, 1e-3);
   compareMounts(seen, first.view);
-  fillMissingPaths(mount, seen.change.files);
-  for (auto& file : seen.change.files) file.path = displayPath(mount, file);
+  locateFiles(seen);
   if (auto reply = askManager(mount); !reply.error) seen.manager = std::move(reply.status);
   return {};
 }
 
 }  // namespace
+
+std::optional<std::string> writablePath(const Mount& mount, const std::vector<MountLine>& lines,
+                                        const std::string& path) {
+  std::optional<std::string> found;
+  for (const Mount& each : trainfsMounts(lines)) {
+    const bool isOwn = each.point == mount.point;
+    if (each.fsname.empty() || (!isOwn && (found || !isSameFileSystem(each, mount)))) continue;
+    const std::string top = directoryShownBy(each);
+    if (path.starts_with(top + "/") && !isMountedReadOnly(each, lines))
+      found = (each.point == "/" ? "" : each.point) + path.substr(top.size());
+  }
+  return found;
+}
 
 Observation observe(const Mount& mount, std::chrono::seconds duration) {
   auto report = examineHealth(mount);

@@ -49,11 +49,19 @@ struct Observation {
   std::vector<ObservedMount> mounts = {};
   std::map<uint32_t, ObservedServer> osts = {}, mdts = {};
   std::optional<ManagerStatus> manager = {};
+  // By inode, the busy files that no writable mount of this node shows: their paths from the top of
+  // the file system. Empty: the MDS knows none.
+  std::map<uint64_t, std::string> filesElsewhere = {};
 
   double perSecond(uint64_t count) const { return static_cast<double>(count) / seconds; }
   // How many threads or requests that time keeps waiting, on average.
   double concurrency(uint64_t microseconds) const { return perSecond(microseconds) / 1e6; }
 };
+
+// Where a command on this node can change the file that has `path` in the file system of `mount`.
+// `mount` itself is preferred to the others in `lines`.
+std::optional<std::string> writablePath(const Mount& mount, const std::vector<MountLine>& lines,
+                                        const std::string& path);
 
 Observation observe(const Mount& mount, std::chrono::seconds duration);
 
