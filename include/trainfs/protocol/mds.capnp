@@ -440,13 +440,14 @@ interface Session {
   # are recalled (`data`) before the next write is answered to its caller.
   readdir @3 (inode :UInt64, cookie :UInt64, entriesMax :UInt32, namesOnly :Bool, withData :Bool, mayOmitSnapshots :Bool)
       -> (error :UInt16, entries :List(Entry), end :Bool, keepNames :Bool, next :UInt64, names :Data, took :UInt64,
-          omitsSnapshots :Bool, isSoleClient :Bool);
+          omitsSnapshots :Bool, isSoleClient :Bool, clients :UInt32);
   # Entries after `cookie` (0: from the start; "." and ".." are not among them). namesOnly: number and type are enough of each inode;
   # `names` has them (packed_names.h), and `entries` none. next: beside `end`, what follows this cookie another MDT has;
   # 0: nothing follows. withData: what the MDT has of each file's data, too.
   # mayOmitSnapshots: the client never concludes from a listing that ".snapshots" is absent. From feature level 9 on
   # this is implied. omitsSnapshots: the MDS has seen that flag, so the client need not filter the page.
   # isSoleClient: no other session has a delegation of the directory. It is a hint for prefetching.
+  # clients: how many sessions have one. Also a hint. 0 from an older MDS.
   readlink @4 (inode :UInt64) -> (error :UInt16, target :Data, took :UInt64);
   getxattr @5 (inode :UInt64, name :Text) -> (error :UInt16, value :Data, took :UInt64);
   listxattr @6 (inode :UInt64) -> (error :UInt16, names :List(Text), took :UInt64);

@@ -101,6 +101,7 @@ struct DirPage {
   bool whole = false;  // this one reply has all entries of the directory, apart from its snapshots
   bool omitsSnapshots = false;  // false: the MDS is too old to leave them out
   bool isSoleClient = false;    // no other client has a delegation of the directory
+  uint32_t clients = 0;         // that have one; 0: the MDS does not say
 
   bool isEmpty() const { return entries.empty() && names.empty(); }
 };

@@ -247,7 +247,8 @@ DirPage decodePage(rpc::Session::ReaddirResults::Reader reader, uint32_t entries
                .keepNames = reader.getKeepNames(),
                .next = reader.getNext(),
                .omitsSnapshots = reader.getOmitsSnapshots(),
-               .isSoleClient = reader.getIsSoleClient()};
+               .isSoleClient = reader.getIsSoleClient(),
+               .clients = reader.getClients()};
   page.entries.reserve(entries.size());
   for (auto entry : entries) {
     auto& added = page.entries.emplace_back(

@@ -362,6 +362,7 @@ kj::Promise<void> SessionRpc::readdir(ReaddirContext context) {
   results.setNext(page->next);
   results.setKeepNames(page->keepNames);
   results.setIsSoleClient(page->isSoleClient);
+  results.setClients(page->clients);
   results.setOmitsSnapshots(params.getMayOmitSnapshots());
   if (params.getNamesOnly())
     results.setNames(bytes(page->names));

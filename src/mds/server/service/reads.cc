@@ -158,7 +158,8 @@ kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> sessio
   if (!page) co_return page;
   std::vector<Node*> unsettled;
   page->keepNames = parts_.leases.keepNames(*session, inode);
-  page->isSoleClient = page->keepNames && parts_.leases.table().index().holdersOf(inode) == 1;
+  page->clients = parts_.leases.table().index().holdersOf(inode);
+  page->isSoleClient = page->keepNames && page->clients == 1;
   for (auto& entry : page->entries) {
     if (parts_.participant.isUncertain(entry.inode))
       entry.node = nodeElsewhere(entry.inode, IFTODT(entry.node.attributes.mode));

@@ -56,6 +56,7 @@ struct DirPage {
   uint64_t next = 0;       // what follows, from the place after this cookie on, another MDT has
   bool keepNames = false;  // who asked may
   bool isSoleClient = false;  // no other session has a delegation of the directory
+  uint32_t clients = 0;       // sessions that have one
 };
 
 // ESTALE: no such inode; so for all below.
