@@ -1,4 +1,5 @@
 #include "mds/coordination/leases/lease_table.h"
+#include "mds/coordination/leases/shedding.h"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -241,6 +242,43 @@ TEST_CASE("a full table delegates no further directory until it has shed some") 
   table.shed(kA, 1);
   CHECK(answerAll(table).at(kA).at(0).what == Kept::kDirectory);
   CHECK(table.keepNames(kB, kDir));
+}
+
+TEST_CASE("the last part of a full table is for sessions that have few delegations") {
+  LeaseTable table(320);
+  REQUIRE(table.keepNames(kB, kDir));
+  uint64_t granted = 0;
+  while (table.keepNames(kA, {1000 + granted})) ++granted;
+  CHECK(granted == 149);
+  for (uint64_t i = 0; i < 10; ++i) CHECK(table.keepNames(kC, {5000 + i}));
+  CHECK(table.size() == 320);
+}
+
+TEST_CASE("shedding spares the directories on a path, and those in use") {
+  LeaseTable table;
+  table.keepNames(kA, kDir);
+  table.noteSubdirectory(kA, kDir);
+  for (uint64_t i = 0; i < 200; ++i) table.keepNames(kA, {1000 + i});
+  table.keepNames(kA, kOther);
+  table.shed(kA, 100);
+  answerAll(table);
+  table.keepNames(kA, kOther);
+  while (table.delegations(kA) > 2) {
+    table.keepNames(kA, kOther);
+    table.shed(kA, 1);
+    const auto recalled = answerAll(table).at(kA).at(0).inode;
+    REQUIRE((recalled != kDir && recalled != kOther));
+  }
+}
+
+TEST_CASE("shedding levels the largest holders, a little at a time") {
+  using Holdings = std::vector<Holding>;
+  const Holdings holdings{{kC, 10}, {kA, 1000}, {kB, 990}};
+  CHECK(planShedding(holdings, 4) == Holdings{{kA, 4}});
+  CHECK(planShedding(holdings, 30) == Holdings{{kA, 20}, {kB, 10}});
+  CHECK(planShedding(holdings, 900) == Holdings{{kA, 125}, {kB, 124}});
+  CHECK(planShedding({{kA, 2}, {kB, 2}, {kC, 2}}, 2).size() == 2);
+  CHECK(planShedding({}, 2).empty());
 }
 
 TEST_CASE("a contended directory is not delegated until it is quiet") {

@@ -1,6 +1,7 @@
 #include "mds/coordination/leases/delegation_index.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace trainfs::mds {
 
@@ -81,15 +82,36 @@ size_t DelegationIndex::holdersOf(InodeId directory) const {
   return found->second.withNames.size() + found->second.withoutNames.size();
 }
 
-std::vector<InodeId> DelegationIndex::directoriesOf(SessionId session, size_t most) const {
-  std::vector<InodeId> directories;
-  auto own = sessions_.find(session);
-  if (own == sessions_.end()) return directories;
-  for (const auto& [directory, delegation] : own->second) {
-    if (directories.size() == most) break;
-    directories.push_back(directory);
+// It ranks a sample. A directory on a path comes last, because the client's kernel may drop
+// everything below it. Of those, newer ones go first: they are usually further down.
+std::vector<InodeId> DelegationIndex::leastUsed(SessionId session, size_t most) {
+  constexpr size_t kSampleFactor = 4, kSampleLeast = 16, kSparse = 16;
+  const auto found = sessions_.find(session);
+  if (found == sessions_.end()) return {};
+  auto& own = found->second;
+  if (own.bucket_count() > kSparse * (own.size() + 1)) own.rehash(0);
+  most = std::min(most, own.size());
+  const size_t wanted = std::min(own.size(), std::max(most * kSampleFactor, kSampleLeast));
+  using Rank = std::tuple<bool, bool, uint64_t>;
+  std::vector<std::pair<Rank, InodeId>> sample;
+  for (size_t bucket = hand_; sample.size() < wanted; hand_ = ++bucket) {
+    const size_t index = bucket % own.bucket_count();
+    for (auto at = own.begin(index); at != own.end(index); ++at) {
+      auto& [directory, delegation] = *at;
+      const uint64_t order = delegation.isOnPath ? ~directory.value : sample.size();
+      sample.emplace_back(
+          Rank{delegation.isOnPath, std::exchange(delegation.isRecent, false), order}, directory);
+    }
   }
+  std::ranges::sort(sample);
+  std::vector<InodeId> directories(most);
+  for (size_t i = 0; i < most; ++i) directories[i] = sample[i].second;
   return directories;
+}
+
+bool DelegationIndex::exceedsShare(SessionId session) {
+  const size_t own = sessions_[session].size();
+  return own * sessions_.size() > delegations_;
 }
 
 size_t DelegationIndex::delegations(SessionId session) const {

@@ -33,6 +33,9 @@ class DelegationIndex {
     // Recalls of presumed items since the session last used the directory. For the owner.
     uint8_t nameRecalls = 0;
     uint8_t inodeRecalls = 0;
+    // For leastUsed(). The MDS sees grants, but not the hits in the client's cache.
+    bool isRecent = false;  // it has granted something since leastUsed() last considered it
+    bool isOnPath = false;  // it has granted a subdirectory
   };
   struct Cachers {
     std::vector<SessionId> tracked;
@@ -74,7 +77,10 @@ class DelegationIndex {
 
   std::vector<SessionId> sessionsOf(InodeId directory) const;
   size_t holdersOf(InodeId directory) const;  // the number of those sessions
-  std::vector<InodeId> directoriesOf(SessionId session, size_t most) const;
+  // Up to `most` directories of the session that it will probably miss least.
+  std::vector<InodeId> leastUsed(SessionId session, size_t most);
+  // The session has more delegations than the average one. From now on it counts for that average.
+  bool exceedsShare(SessionId session);
 
   size_t delegations() const { return delegations_; }
   size_t delegations(SessionId session) const;
@@ -135,6 +141,7 @@ class DelegationIndex {
   std::map<SessionId, std::unordered_map<InodeId, Delegation>> sessions_;
   std::deque<Item> trackOrder_;  // may name items that are no longer tracked
   size_t delegations_ = 0;
+  size_t hand_ = 0;  // the bucket at which leastUsed() continues, in any session
   size_t trackedHolders_ = 0;  // may include sessions whose delegation is gone
   uint64_t steps_ = 0;
 };

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "mds/cluster/map/chain_heads.h"
+#include "mds/coordination/leases/shedding.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/namespace.h"
@@ -317,19 +318,14 @@ std::shared_ptr<void> LeaseService::noteReportInLog(const Session& session) {
 void LeaseService::shed() {
   const size_t wanted = options_.delegationsMax - options_.delegationsMax / 8;
   if (table_.size() <= wanted) return;
-  std::vector<std::pair<size_t, SessionId>> holders;
-  for (auto& session : sessions_.all()) {
-    bool responds = session->callback != nullptr && !table_.ledger().owesAny(session->id) &&
-                    clock_.now() < session->lastRenewal + options_.clientTerm / 2;
-    if (responds) holders.emplace_back(table_.delegations(session->id), session->id);
-  }
-  std::ranges::sort(holders, std::greater());
-  size_t left = std::min(table_.size() - wanted, kShedPerTickMax);
-  for (auto [delegations, session] : holders) {
-    size_t share = std::min(left, (delegations + 1) / 2);
-    table_.shed(session, share);
-    left -= share;
-  }
+  std::vector<Holding> holdings;
+  for (auto& session : sessions_.all())
+    if (session->callback != nullptr && clock_.now() < session->lastRenewal + options_.clientTerm / 2)
+      holdings.push_back({session->id, table_.delegations(session->id)});
+  // The last delegation of a directory counts twice.
+  const size_t excess = std::min((table_.size() - wanted + 1) / 2, kShedPerTickMax);
+  for (const auto& [session, count] : planShedding(std::move(holdings), excess))
+    if (!table_.ledger().owesAny(session)) table_.shed(session, count);
 }
 
 void LeaseService::publish() {

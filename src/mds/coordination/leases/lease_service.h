@@ -127,7 +127,7 @@ class LeaseService {
   // long.
   static constexpr uint32_t kCallsInFlightMax = 2;
   // Delegations that are recalled per tick while the table is nearly full.
-  static constexpr size_t kShedPerTickMax = 8192;
+  static constexpr size_t kShedPerTickMax = 16384;
   // The log counts as stalled when a report has been in it for this long.
   static constexpr kj::Duration kLogStall = 1 * kj::SECONDS;
 

@@ -26,8 +26,12 @@ DelegationIndex::Delegation* LeaseTable::delegate(SessionId session, InodeId dir
       ledger_.owes(session, {Kept::kDirectory, directory}) ||
       ledger_.owes(session, recallOfEverything()))
     return nullptr;
-  if (size() >= sizeMax_ && index_.find(session, directory) == nullptr) return nullptr;
+  if (size() >= sizeMax_ - (sizeMax_ / kReserveShare) &&
+      index_.find(session, directory) == nullptr &&
+      (index_.exceedsShare(session) || size() >= sizeMax_))
+    return nullptr;
   auto& delegation = index_.obtain(session, directory);
+  delegation.isRecent = true;
   if (!inodeContention_.has(directory)) delegation.inodeRecalls = 0;
   return &delegation;
 }
@@ -77,6 +81,10 @@ bool LeaseTable::keepInode(SessionId session, InodeId directory, InodeId inode, 
   if (contended && listed) return index_.presumes(session, directory, inode);
   index_.grantInode(session, directory, inode, contended || inodeContention_.has(directory));
   return true;
+}
+
+void LeaseTable::noteSubdirectory(SessionId session, InodeId directory) {
+  if (auto* delegation = index_.find(session, directory)) delegation->isOnPath = true;
 }
 
 void LeaseTable::grantCreated(SessionId session, InodeId directory, const std::string& name,
@@ -301,7 +309,7 @@ void LeaseTable::drop(SessionId session) {
 }
 
 void LeaseTable::shed(SessionId session, size_t most) {
-  for (auto directory : index_.directoriesOf(session, most))
+  for (auto directory : index_.leastUsed(session, most))
     if (!isAdmittedIn(session, directory)) revokeDirectory(session, directory);
 }
 

@@ -49,6 +49,9 @@ class LeaseTable {
   // loses all its names there, or the whole delegation.
   static constexpr uint32_t kRecallsInRowMax = 32;
 
+  // This part of the table is only for sessions with no more delegations than the average one.
+  static constexpr size_t kReserveShare = 16;
+
   // `sizeMax`: see size(). At the limit no further directory is delegated.
   explicit LeaseTable(size_t sizeMax = SIZE_MAX, size_t trackedMax = DelegationIndex::kTrackedMax)
       : sizeMax_(sizeMax), index_(trackedMax) {}
@@ -62,6 +65,8 @@ class LeaseTable {
   bool keepNames(SessionId session, InodeId directory);
   // `listed`: the client did not ask for this inode, but for a page of the directory.
   bool keepInode(SessionId session, InodeId directory, InodeId inode, bool listed = false);
+  // The session was granted a subdirectory, so shed() spares this directory if it can.
+  void noteSubdirectory(SessionId session, InodeId directory);
   // The holder of the directory has created the file and caches it already, so this cannot refuse.
   void grantCreated(SessionId session, InodeId directory, const std::string& name, InodeId inode);
   // Likewise for the names in a directory that it has created.
@@ -107,7 +112,7 @@ class LeaseTable {
   void drop(SessionId session);  // it has ended
   // It was removed. Inode numbers are not reused.
   void forgetDirectory(InodeId directory) { index_.eraseDirectory(directory); }
-  // Recalls up to `most` delegations from the session, to free memory.
+  // Recalls up to `most` little-used delegations from the session, to free memory.
   void shed(SessionId session, size_t most);
   // Ends a period of Contention.
   void endPeriod();

@@ -58,6 +58,7 @@ void Operations::lend(const Session& session, Node& node, InodeId directory, boo
   }
   bool may = parts_.leases.keepInode(session, directory, inode, listed);
   node.lease = may ? shown : kNoInode;
+  if (S_ISDIR(node.attributes.mode)) parts_.leases.table().noteSubdirectory(session.id, directory);
 }
 
 LookedUp Operations::readEntry(const Session& session, InodeId parent, std::string_view name,
