@@ -186,7 +186,7 @@ class Client final : private MdsEvents {
   WalkAhead walkAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_.reads(), coherence_, statistics_};
   SmallFiles smallFiles_{inodes_, coherence_, readAhead_};
-  OpenAhead openAhead_{*mds_, inodes_, readAhead_, smallFiles_};
+  OpenAhead openAhead_{*mds_, inodes_, namesAhead_, readAhead_, smallFiles_};
   ImportAhead importAhead_{*mds_, inodes_, coherence_, readAhead_, smallFiles_};
 
   bool isRunning_ = false;

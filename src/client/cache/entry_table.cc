@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "client/base/clock_map.h"
 #include "trainfs/protocol/changes.h"
 
 namespace trainfs::client {
@@ -20,6 +21,20 @@ bool isAlwaysListed(std::string_view name) {
 }
 
 }  // namespace
+
+// A hot entry is not written to, so threads do not contend for its cache line.
+EntryTable::Target EntryTable::Slot::use() const {
+  constexpr auto kRelaxed = std::memory_order_relaxed;
+  if (const uint8_t count = uses.load(kRelaxed); count < kClockUsesMax)
+    uses.store(count + 1, kRelaxed);
+  return {inode, foreign, prefetched.load(kRelaxed) && prefetched.exchange(false, kRelaxed)};
+}
+
+bool EntryTable::Slot::spare() const {
+  if (uses == 0) return false;
+  --uses;
+  return true;
+}
 
 void EntryTable::setLimit(size_t limit) {
   // A directory and one entry always fit.
@@ -44,9 +59,15 @@ std::optional<EntryTable::Found> EntryTable::find(EntryName entry) {
 std::optional<EntryTable::Found> EntryTable::findIn(const Directory& directory,
                                                     EntryName entry) const {
   if (auto found = directory.entries.find(entry.name); found != directory.entries.end())
-    return Found{found->second, directory.quietSince};
+    return Found{found->second.use(), directory.quietSince};
   if (!directory.complete || !isAlwaysListed(entry.name) || isChanging(entry)) return std::nullopt;
   return Found{{}, directory.quietSince};
+}
+
+bool EntryTable::has(EntryName entry) {
+  const auto lock = mutex_.share();
+  const auto* directory = directoryOf(entry.directory);
+  return directory != nullptr && directory->entries.contains(entry.name);
 }
 
 bool EntryTable::put(EntryName entry, Target target, Instant askedAt) {
@@ -177,9 +198,10 @@ bool EntryTable::endChange(EntryName entry, std::optional<InodeId> result, Insta
   return known;
 }
 
-bool EntryTable::hasRoomFor(size_t entries) const {
+size_t EntryTable::room() const {
   const auto lock = mutex_.share();
-  return size_ + entries < limit_ || (!directories_.empty() && isIdle(directories_.back()));
+  if (!directories_.empty() && isIdle(directories_.back())) return limit_;
+  return limit_ - std::min(limit_, size_ + 1);  // their directory may be new too
 }
 
 void EntryTable::release(InodeId id) {
@@ -266,18 +288,15 @@ void EntryTable::insert(EntryName entry, Target target, Dropped& dropped) {
   auto& directory = use(entry.directory);
   if (auto old = directory.entries.find(entry.name); old != directory.entries.end()) {
     if (old->second.inode == target.inode) {
-      old->second = target;
+      old->second.foreign = target.foreign;
       return;
     }
     erase(directory, old, dropped);
   }
-  if (target.inode == kNoInode && directory.negative >= kNegativeMax) {
-    size_ -= std::erase_if(directory.entries,
-                           [](const auto& each) { return each.second.inode == kNoInode; });
-    directory.negative = 0;
-  }
+  if (target.inode == kNoInode && directory.negative >= kNegativeMax)
+    dropNegatives(directory, dropped);
   shrinkTo(limit_ - 1, dropped);
-  directory.entries.emplace(entry.name, target);
+  directory.entries.try_emplace(std::string(entry.name), target);
   directory.negative += target.inode == kNoInode ? 1 : 0;
   ++size_;
 }
@@ -298,25 +317,52 @@ void EntryTable::unsettle(Directory& directory, std::string_view name, Dropped& 
     erase(directory, found, dropped);
 }
 
-// Evicts from idle directories first, then from large ones. Plain LRU would evict the few entries
-// on the path to a huge directory, which every open needs. The first directory stays in the table.
+void EntryTable::dropNegatives(Directory& directory, Dropped& dropped) {
+  constexpr size_t kNegativeKept = kNegativeMax - (kNegativeMax / 16);
+  while (directory.negative > kNegativeKept) {
+    const auto entry = sweepBucket(directory.entries, directory.hand, [](const Slot& slot) {
+      return slot.inode != kNoInode || slot.spare();
+    });
+    if (entry != directory.entries.end()) erase(directory, entry, dropped);
+  }
+}
+
+// Idle directories come first, then large ones. Plain LRU would evict the few entries on the path
+// to a huge directory, which every open needs.
+EntryTable::Directories::iterator EntryTable::chooseVictim() {
+  auto candidate = std::prev(directories_.end());
+  if (candidate->entries.empty() || isIdle(*candidate)) return candidate;
+  auto victim = directories_.begin();
+  for (size_t i = 0; i < kVictimsMax && candidate != directories_.begin(); ++i, --candidate)
+    if (candidate->entries.size() >= victim->entries.size()) victim = candidate;
+  return victim;
+}
+
+// Within a directory, the CLOCK algorithm spares entries in use. After it has spared some, the
+// least recently used directory is tried, so that a large directory in use loses nothing while
+// small ones are cold. The first directory stays in the table.
 void EntryTable::shrinkTo(size_t size, Dropped& dropped) {
-  while (size_ > size) {
-    auto victim = std::prev(directories_.end());
-    if (!victim->entries.empty() && !isIdle(*victim)) {
-      auto candidate = victim;
-      victim = directories_.begin();
-      for (size_t i = 0; i < kVictimsMax && candidate != directories_.begin(); ++i, --candidate)
-        if (candidate->entries.size() >= victim->entries.size()) victim = candidate;
-    }
+  constexpr size_t kSparedMax = 32;  // buckets, for one eviction
+  for (size_t spared = 0; size_ > size;) {
+    const auto victim = spared % 2 == 0 ? chooseVictim() : std::prev(directories_.end());
     if (victim->entries.empty()) {
       index_.erase(victim->id);
       directories_.erase(victim);
       --size_;
       continue;
     }
-    victim->complete = false;
-    erase(*victim, victim->entries.begin(), dropped);
+    const bool maySpare = spared < kSparedMax && !isIdle(*victim);
+    const auto entry = sweepBucket(victim->entries, victim->hand,
+                                   [&](const Slot& slot) { return maySpare && slot.spare(); });
+    if (entry != victim->entries.end()) {
+      victim->complete = false;
+      erase(*victim, entry, dropped);
+      spared = 0;
+      continue;
+    }
+    ++spared;
+    if (victim != directories_.begin())
+      directories_.splice(std::next(directories_.begin()), directories_, victim);
   }
 }
 

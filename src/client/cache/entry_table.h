@@ -7,6 +7,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -39,7 +40,7 @@ class EntryTable {
 
   // Entries and directories together.
   static constexpr size_t kLimitDefault = 2 * 1024 * 1024;
-  // A directory drops its negative entries when it has this many.
+  // A directory drops a sixteenth of its negative entries when it has this many.
   static constexpr size_t kNegativeMax = 16 * 1024;
   // A directory is idle after this many calls of tick() without a use.
   static constexpr uint32_t kIdleTicks = 12;
@@ -49,6 +50,7 @@ class EntryTable {
   struct Target {
     InodeId inode;         // kNoInode: the name does not exist
     bool foreign = false;  // see LookedUp::foreignFile
+    bool prefetched = false;  // it came with a page, and find() has not returned it before
   };
   struct Found {
     Target target;
@@ -61,6 +63,8 @@ class EntryTable {
   void setLimit(size_t limit);
 
   std::optional<Found> find(EntryName entry);
+  // Unlike find(), this does not count as a use, and knows only stored entries.
+  bool has(EntryName entry);
   // Stores a reply that the MDS has allowed to be cached, and evicts another entry if the table is
   // full. Returns false if the reply may be stale.
   bool put(EntryName entry, Target target, Instant askedAt);
@@ -86,8 +90,9 @@ class EntryTable {
   void beginChange(EntryName entry);
   bool endChange(EntryName entry, std::optional<InodeId> result, Instant askedAt, Instant now);
 
-  // True if that many new entries would displace none of a directory in use.
-  bool hasRoomFor(size_t entries) const;
+  // How many new entries would displace none of a directory in use.
+  size_t room() const;
+  bool hasRoomFor(size_t entries) const { return entries <= room(); }
   // The upper cache has evicted the directory. Its entries follow unless they are used again soon.
   void release(InodeId id);
   void tick();
@@ -101,7 +106,19 @@ class EntryTable {
     using is_transparent = void;
     size_t operator()(std::string_view name) const { return std::hash<std::string_view>{}(name); }
   };
-  using Entries = std::unordered_map<std::string, Target, NameHash, std::equal_to<>>;
+  // Lookups change the atomic fields under the shared lock.
+  struct Slot {
+    explicit Slot(Target target)
+        : inode(target.inode), foreign(target.foreign), prefetched(target.prefetched) {}
+    Target use() const;
+    bool spare() const;  // for sweepBucket()
+
+    InodeId inode;
+    bool foreign;
+    mutable std::atomic<bool> prefetched;
+    mutable std::atomic<uint8_t> uses{0};
+  };
+  using Entries = std::unordered_map<std::string, Slot, NameHash, std::equal_to<>>;
   struct Directory {
     InodeId id;
     Clock::time_point quietSince;
@@ -109,6 +126,7 @@ class EntryTable {
     bool complete = false;  // every name that a listing has is in `entries` or in changes_
     bool released = false;  // and not used since
     size_t negative = 0;
+    size_t hand = 0;  // for sweepBucket()
     Entries entries = {};
   };
   using Directories = std::list<Directory>;
@@ -132,6 +150,8 @@ class EntryTable {
   void insert(EntryName entry, Target target, Dropped& dropped);
   void erase(Directory& directory, Entries::iterator entry, Dropped& dropped);
   void unsettle(Directory& directory, std::string_view name, Dropped& dropped);
+  void dropNegatives(Directory& directory, Dropped& dropped);
+  Directories::iterator chooseVictim();
   void shrinkTo(size_t size, Dropped& dropped);
 
   const std::function<void(InodeId)> onDropped_;

@@ -189,12 +189,13 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   return taken;
 }
 
-void Inodes::putEntry(EntryName entry, Inode& inode, bool foreign, Instant askedAt) {
+void Inodes::putEntry(EntryName entry, Inode& inode, EntryTable::Target target, Instant askedAt) {
+  target.inode = inode.id;
   // The flag comes first, so that it cannot outlast an entry that is dropped at once.
   MutexLock lock(inode.mutex);
   const bool wasInTable = std::exchange(inode.inTable, true);
   lock.unlock();
-  if (!entries_.put(entry, {inode.id, foreign}, askedAt) && !wasInTable) leaveTable(inode.id);
+  if (!entries_.put(entry, target, askedAt) && !wasInTable) leaveTable(inode.id);
 }
 
 void Inodes::endEntryChange(EntryName entry, std::optional<InodeId> result, Instant askedAt) {
@@ -226,7 +227,7 @@ std::shared_ptr<void> Inodes::takeAhead(InodeId directory, const DirPage& page, 
     if (entry.node.lease == kNoInode || entry.node.elsewhere) continue;
     auto& inode = *taken.emplace_back(obtain(entry.node.attributes.inode));
     if (!take(inode, entry.node, askedAt).current || !page.keepNames) continue;
-    putEntry({directory, entry.name}, inode, false, askedAt);
+    putEntry({directory, entry.name}, inode, {.prefetched = true}, askedAt);
     const MutexLock lock(inode.mutex);
     if (inode.changedAt <= askedAt) inode.parent = directory;
   }

@@ -71,7 +71,8 @@ class Inodes {
   EntryTable& entries() { return entries_; }
   SharedValues& sharedValues() { return sharedValues_; }
   // EntryTable::put() and endChange(), which also keep the inode's state cached for the entry.
-  void putEntry(EntryName entry, Inode& inode, bool foreign, Instant askedAt);
+  // Of `target`, only the flags count.
+  void putEntry(EntryName entry, Inode& inode, EntryTable::Target target, Instant askedAt);
   void endEntryChange(EntryName entry, std::optional<InodeId> result, Instant askedAt);
 
   // Takes an answer over; `askedAt`: the clock when the question was asked. Returns what to tell

@@ -149,6 +149,8 @@ void DirectoryReader::request(const ListingPage& page, Answer<DirPage> answer) {
   uint32_t entries = kPageNamesMax;
   if (page.listed == Listed::kNodes)
     entries = std::exchange(nextEntries_, std::min(nextEntries_ * kPageGrowth, kPageEntriesMax));
+  else
+    client_.namesAhead().listedNames(directory_->id, page.after);
   client_.mds().readdir(directory_->id, page.after, entries, page.listed, std::move(answer));
 }
 

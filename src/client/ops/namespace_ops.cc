@@ -51,6 +51,7 @@ std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::stri
   if (!client.coherence().mayCache()) return std::nullopt;
   const auto found = inodes.entries().find({directory, name});
   if (!found) return std::nullopt;
+  if (found->target.prefetched) client.namesAhead().hit(directory);
   Entry entry;
   if (const InodeId id = found->target.inode; id != kNoInode) {
     entry.inode = inodes.findCached(id);
@@ -89,8 +90,8 @@ void finishLookup(const LookupPtr& lookup, const Result<LookedUp>& reply, Instan
   auto taken = client.inodes().take(*inode, *node, askedAt);
   if (name.name != "." && name.name != "..") client.inodes().setParent(*inode, name.directory);
   if (reply->keepName || reply->foreignFile) {
-    const bool missed = !client.inodes().entries().find(entry);
-    client.inodes().putEntry(entry, *inode, reply->foreignFile, askedAt);
+    const bool missed = !client.inodes().entries().has(entry);
+    client.inodes().putEntry(entry, *inode, {.foreign = reply->foreignFile}, askedAt);
     if (missed && reply->keepName) client.namesAhead().lookedUp(lookup->directory);
   }
   std::function<void()> retry;

@@ -20,6 +20,11 @@ uint64_t sizeByCookies(uint64_t entries, uint64_t span) {
 
 }  // namespace
 
+EntryPrefetchRule::Terms EntryPrefetchRule::Family::terms() const {
+  if (!hasFewClients) return kManyClients;
+  return withData ? kFewClientsWithData : kFewClients;
+}
+
 uint64_t EntryPrefetchRule::Family::budget() const {
   const uint64_t earned = uses * terms().entriesPerUse;
   return earned - std::min(earned, spent);
@@ -38,7 +43,7 @@ EntryPrefetchRule::Directory& EntryPrefetchRule::use(InodeId id) {
 }
 
 std::optional<EntryPrefetchRule::Request> EntryPrefetchRule::missed(InodeId id, InodeId parent,
-                                                                    bool hasRoom) {
+                                                                    size_t room) {
   auto& directory = use(id);
   if (directory.family == kNoInode) directory.family = parent == kNoInode ? id : parent;
   auto& family = families_.use(directory.family);
@@ -46,9 +51,9 @@ std::optional<EntryPrefetchRule::Request> EntryPrefetchRule::missed(InodeId id, 
   ++family.uses;
   ++directory.pass.uses;
   ++directory.misses;
-  if (directory.fetching || !hasRoom || directory.misses < directory.missesWanted)
+  if (directory.fetching || room < kProbeEntries || directory.misses < directory.missesWanted)
     return std::nullopt;
-  const uint32_t entries = entriesDue(directory, family);
+  const uint32_t entries = std::min<size_t>(entriesDue(directory, family), room);
   if (entries == 0) return std::nullopt;
   directory.fetching = true;
   directory.misses = 0;

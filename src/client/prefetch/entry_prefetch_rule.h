@@ -30,6 +30,8 @@ class EntryPrefetchRule {
   // With many clients in a directory, each probably reads a share, and waste adds up at the MDS.
   static constexpr uint32_t kFewClientsMax = 8;
   static constexpr Terms kFewClients{6, 16}, kManyClients{2, 4};
+  // A file with data on the MDT takes two requests unless it was prefetched.
+  static constexpr Terms kFewClientsWithData{12, 32};
 
   // The arguments of a readdir request.
   struct Request {
@@ -48,8 +50,8 @@ class EntryPrefetchRule {
   };
 
   // The client had to look up an entry that exists and may be cached. It must answer a returned
-  // request with fetched(). `parent` may be kNoInode. `hasRoom`: it can store another page.
-  std::optional<Request> missed(InodeId directory, InodeId parent, bool hasRoom = true);
+  // request with fetched(). `parent` may be kNoInode. `room`: how many entries it can store.
+  std::optional<Request> missed(InodeId directory, InodeId parent, size_t room = SIZE_MAX);
   void fetched(InodeId directory, const Page& page);
   // The client has used a prefetched entry for the first time.
   void hit(InodeId directory);
@@ -101,7 +103,7 @@ class EntryPrefetchRule {
     uint64_t sized = 0, sizes = 0;  // directories with a size, and the sum of those
     Yield yield;
 
-    Terms terms() const { return hasFewClients ? kFewClients : kManyClients; }
+    Terms terms() const;
     uint64_t budget() const;
     std::optional<uint64_t> usualSize() const;
   };

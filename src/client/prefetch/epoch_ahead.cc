@@ -10,7 +10,7 @@ namespace trainfs::client {
 static_assert(EpochTracker::kUnreadBytesMax <= SmallBuffers::kBytesMax);
 static_assert(EpochTracker::kFileBytesLeast >= SmallBuffers::kFileBytesLeast);
 
-void EpochAhead::read(InodeId directory, InodeId file, uint64_t bytes) {
+void EpochAhead::read(InodeId directory, size_t unknownEntries, InodeId file, uint64_t bytes) {
   if (bytes > SmallBuffers::kFileBytesMax) return;
   const auto inode = inodes_.find(directory);
   const EpochTracker::Read read{.parent = inodes_.parentOf(directory),
@@ -18,7 +18,8 @@ void EpochAhead::read(InodeId directory, InodeId file, uint64_t bytes) {
                                 .file = file,
                                 .bytes = bytes,
                                 .entries = inodes_.entries().countOf(directory),
-                                .isSoleClient = inode && inode->hints.isSoleClient};
+                                .isSoleClient = inode && inode->hints.isSoleClient,
+                                .unknownEntries = unknownEntries};
   const EpochTracker::Source source{
       .list =
           [this](InodeId id) {

@@ -21,7 +21,7 @@ class EpochAhead {
   EpochAhead(Inodes& inodes, SmallFiles& files) : inodes_(inodes), files_(files) {}
 
   // A process has read the whole file.
-  void read(InodeId directory, InodeId file, uint64_t bytes);
+  void read(InodeId directory, size_t unknownEntries, InodeId file, uint64_t bytes);
   void tick();  // every few seconds
 
  private:

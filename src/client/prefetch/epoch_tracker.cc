@@ -23,6 +23,8 @@ bool EpochTracker::note(const Read& read) {
   const size_t entries = std::max({directory.entries, read.entries, directory.files.size()});
   if (directory.isShared) dataset.sharedEntries -= directory.entries;
   dataset.entries += entries - std::exchange(directory.entries, entries);
+  dataset.unknownEntries +=
+      read.unknownEntries - std::exchange(directory.unknownEntries, read.unknownEntries);
   directory.isShared = !read.isSoleClient;
   if (directory.isShared) dataset.sharedEntries += directory.entries;
   return isEpoch(dataset) && hasRoom(dataset) &&
@@ -83,11 +85,11 @@ bool EpochTracker::isReadAlone(const Dataset& dataset) {
 // The margin above one half allows for directories whose entries are not all known yet.
 bool EpochTracker::isEpoch(const Dataset& dataset) {
   constexpr size_t kMarginShare = 32, kAloneShare = 8;
-  const size_t readsBefore = isReadAlone(dataset)
-                                 ? dataset.entries / kAloneShare
-                                 : dataset.entries / 2 + dataset.entries / kMarginShare;
+  const size_t entries = dataset.entries + dataset.unknownEntries;
+  const size_t readsBefore =
+      isReadAlone(dataset) ? entries / kAloneShare : entries / 2 + entries / kMarginShare;
   if (dataset.reads < kReadsMin || dataset.reads <= readsBefore) return false;
-  const size_t rest = dataset.entries - dataset.reads;
+  const size_t rest = entries - dataset.reads;
   return rest * (dataset.readBytes / dataset.reads) <= kRestBytesMax &&
          rest <= kRestTicksMax * std::max(dataset.readsInTick, dataset.readsInLastTick);
 }

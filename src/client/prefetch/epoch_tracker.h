@@ -34,6 +34,7 @@ class EpochTracker {
     uint64_t bytes = 0;
     size_t entries = 0;         // that the directory is known to have
     bool isSoleClient = false;  // no other client uses the directory
+    size_t unknownEntries = 0;  // an estimate of its other entries
   };
   struct Source {
     std::function<std::vector<InodeId>(InodeId directory)> list;
@@ -55,13 +56,13 @@ class EpochTracker {
   static constexpr size_t kRestTicksMax = kIdleTicks / 2;
 
   struct Directory {
-    size_t entries = 0, listedEntries = 0;
+    size_t entries = 0, unknownEntries = 0, listedEntries = 0;
     bool isShared = false;                        // with other clients
     std::unordered_map<InodeId, uint32_t> files;  // kWasRead, or the bytes that were prefetched
     std::vector<InodeId> candidates;
   };
   struct Dataset {
-    size_t entries = 0, reads = 0;
+    size_t entries = 0, unknownEntries = 0, reads = 0;
     size_t sharedEntries = 0;  // in directories that other clients may use
     size_t readsInTick = 0, readsInLastTick = 0;
     uint64_t readBytes = 0, unreadBytes = 0;

@@ -1,101 +1,93 @@
 #include "client/prefetch/names_ahead.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace trainfs::client {
 
+namespace {
+
+EntryPrefetchRule::Page summaryOfPage(const DirPage& page) {
+  return {.entries = page.entries.size(),
+          .lastCookie = page.entries.empty() ? 0 : page.entries.back().cookie,
+          .end = page.end || page.entries.empty(),
+          .isRefused = !page.keepNames,  // other clients are modifying the directory
+          .clients = page.clients};
+}
+
+}  // namespace
+
 void NamesAhead::lookedUp(InodeId id) {
   if (!coherence_.mayCache()) return;
   const InodeId parent = inodes_.parentOf(id);
-  uint64_t after;
-  uint32_t entries;
-  bool withData;
-  {
-    std::lock_guard lock(mutex_);
-    if (directories_.size() >= kDirectoriesMax) directories_.clear();
-    auto& directory = directories_[id];
-    directory.idleTicks = 0;
-    if (directory.fetching || !isDue(directory, parent)) return;
-    // With a dataset larger than the table, pages would only displace each other.
-    if (!inodes_.entries().hasRoomFor(directory.pageEntries)) return;
-    if (directory.pageEntries == kPageEntriesFirst && parent != kNoInode) {
-      auto& above = directories_[parent];
-      above.idleTicks = 0;
-      ++above.prefetchedChildren;
-      above.childrenWithData |= directory.withData;
-      directory.withData |= above.childrenWithData;
-    }
-    directory.fetching = true;
-    directory.lookups = 0;
-    after = directory.next;
-    entries = directory.pageEntries;
-    directory.pageEntries = std::min(entries * 2, kPageEntriesMax);
-    withData = directory.withData && *dataBytes_ < kDataBytesMax;
-  }
-  mds_.readdir(id, after, entries, withData ? Listed::kNodesWithData : Listed::kNodes,
+  // With a dataset larger than the table, pages would only displace each other.
+  const size_t room = inodes_.entries().room();
+  MutexLock lock(mutex_);
+  const auto request = rule_.missed(id, parent, room);
+  lock.unlock();
+  if (!request) return;
+  const bool withData = request->withData && *dataBytes_ < kDataBytesMax;
+  mds_.readdir(id, request->after, request->entries,
+               withData ? Listed::kNodesWithData : Listed::kNodes,
                [this, id, askedAt = inodes_.now()](Result<DirPage> page) {
                  fetched(id, askedAt, std::move(page));
                });
 }
 
 void NamesAhead::lookedUpAbsent(InodeId id) {
-  constexpr uint32_t kBackOff = 8;
-  if (!coherence_.mayCache() || inodes_.entries().countOf(id) > kPageEntriesFirst ||
-      !inodes_.entries().hasRoomFor(kPageEntriesFirst))
+  if (!coherence_.mayCache() || !inodes_.entries().hasRoomFor(EntryPrefetchRule::kWholeEntriesMax))
     return;
-  {
-    std::lock_guard lock(mutex_);
-    if (directories_.size() >= kDirectoriesMax) directories_.clear();
-    auto& directory = directories_[id];
-    directory.idleTicks = 0;
-    if (++directory.absent < directory.absentWanted) return;
-    // Further misses mean that the directory is large, or that other clients are modifying it.
-    directory.absent = 0;
-    directory.absentWanted = std::min(directory.absentWanted * kBackOff, kLookupsMost);
-  }
-  mds_.readdir(id, 0, kPageEntriesFirst, Listed::kNodes,
+  const size_t known = inodes_.entries().countOf(id);
+  MutexLock lock(mutex_);
+  const uint32_t entries = rule_.missedAbsent(id, known);
+  lock.unlock();
+  if (entries == 0) return;
+  mds_.readdir(id, 0, entries, Listed::kNodes,
                [this, id, askedAt = inodes_.now()](const Result<DirPage>& page) {
                  fetchedWhole(id, askedAt, page);
                });
 }
 
 void NamesAhead::fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page) {
-  if (!page || !page->keepNames || !page->whole) return;
+  if (!page || !page->keepNames) return;
+  if (!page->whole) {
+    const MutexLock lock(mutex_);
+    return rule_.fetchedPart(id, summaryOfPage(*page));
+  }
   inodes_.takeAhead(id, *page, askedAt);
   inodes_.takeWhole(id, *page, askedAt);
 }
 
-// Counts a miss.
-bool NamesAhead::isDue(Directory& directory, InodeId parent) {
-  if (++directory.lookups >= directory.lookupsWanted) return true;
-  auto above = directories_.find(parent);
-  return directory.pageEntries == kPageEntriesFirst && above != directories_.end() &&
-         above->second.prefetchedChildren >= kSiblingsLeast;
+void NamesAhead::fetched(InodeId id, Instant askedAt, Result<DirPage> page) {
+  EntryPrefetchRule::Page summary{.isRefused = page.errnoOrZero() == EACCES};  // by the key
+  if (page) summary = summaryOfPage(*page);
+  if (page && page->keepNames) {
+    for (auto& entry : page->entries) {
+      if (entry.data) entry.node.data = counted(*std::move(entry.data));
+      summary.added += inodes_.entries().has({id, entry.name}) ? 0 : 1;
+    }
+  }
+  // A lookup can hit an entry as soon as the table has it, so the rule learns of the page first.
+  {
+    const MutexLock lock(mutex_);
+    rule_.fetched(id, summary);
+  }
+  if (page && page->keepNames) inodes_.takeAhead(id, *page, askedAt);
 }
 
-void NamesAhead::fetched(InodeId id, Instant askedAt, Result<DirPage> page) {
-  if (page && page->keepNames) {
-    for (auto& entry : page->entries)
-      if (entry.data) entry.node.data = counted(*std::move(entry.data));
-    inodes_.takeAhead(id, *page, askedAt);
-  }
-  std::lock_guard lock(mutex_);
-  auto found = directories_.find(id);
-  if (found == directories_.end()) return;
-  auto& directory = found->second;
-  directory.fetching = false;
-  if (page.errnoOrZero() == EACCES) directory.lookupsWanted = kLookupsMost;  // by the key
-  if (!page) return;
-  if (!page->keepNames) {
-    directory.lookupsWanted = kLookupsMost;  // other clients are modifying it
-    return;
-  }
-  const bool last = page->end || page->entries.empty();
-  directory.next = last ? 0 : page->entries.back().cookie;
-  // Misses after a whole pass mean that entries are recalled or evicted. The next pass starts
-  // later.
-  if (last) directory.lookupsWanted = std::min(directory.lookupsWanted * 2, kLookupsMost);
+void NamesAhead::hit(InodeId id) {
+  const MutexLock lock(mutex_);
+  rule_.hit(id);
+}
+
+void NamesAhead::listedNames(InodeId id, uint64_t after) {
+  const MutexLock lock(mutex_);
+  rule_.listedNames(id, after);
+}
+
+size_t NamesAhead::unknownEntries(InodeId id) {
+  const size_t known = inodes_.entries().countOf(id);
+  const MutexLock lock(mutex_);
+  return rule_.unknownEntries(id, known);
 }
 
 std::shared_ptr<const std::string> NamesAhead::counted(std::string data) {
@@ -108,16 +100,14 @@ std::shared_ptr<const std::string> NamesAhead::counted(std::string data) {
 }
 
 void NamesAhead::openedOnMdt(InodeId id) {
-  std::lock_guard lock(mutex_);
-  if (auto found = directories_.find(id); found != directories_.end())
-    found->second.withData = true;
+  const MutexLock lock(mutex_);
+  rule_.wantData(id);
 }
 
 void NamesAhead::dropIdle() {
   if (*dataBytes_ >= kDataBytesMax) inodes_.dropData();
-  std::lock_guard lock(mutex_);
-  for (auto& [id, directory] : directories_) ++directory.idleTicks;
-  std::erase_if(directories_, [](const auto& each) { return each.second.idleTicks > kIdleTicks; });
+  const MutexLock lock(mutex_);
+  rule_.tick();
 }
 
 }  // namespace trainfs::client

@@ -1,6 +1,6 @@
-// Directory entry prefetch. After a few lookups in one directory have missed the entry table, it
-// fetches pages of the directory into the table, with their attributes. The pages grow with the
-// number of misses. Thread-safe; no caller waits for a page.
+// Directory entry prefetch. When lookups miss the entry table, it fetches pages of the directory
+// into the table, with their attributes. EntryPrefetchRule decides when and how many. Thread-safe;
+// no caller waits for a page.
 //
 // Where processes open files whose data is on the MDT, the pages carry that data too. It stays
 // until it is read, or until it fills its share of memory.
@@ -8,13 +8,13 @@
 
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <unordered_map>
 
 #include "client/cache/coherence.h"
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
+#include "client/prefetch/entry_prefetch_rule.h"
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -28,31 +28,20 @@ class NamesAhead {
   // The same for a name that does not exist. After a few of these it lists a small directory, so
   // that creating further files there needs no lookup at the MDS.
   void lookedUpAbsent(InodeId directory);
+  // A lookup has used a prefetched entry for the first time.
+  void hit(InodeId directory);
+  // A listing continues after this cookie without attributes.
+  void listedNames(InodeId directory, uint64_t after);
   // A process has opened a file of that directory whose data is on the MDT.
   void openedOnMdt(InodeId directory);
+  // An estimate of how many entries of the directory the table lacks.
+  size_t unknownEntries(InodeId directory);
   // Call every few seconds.
   void dropIdle();
 
  private:
-  static constexpr uint32_t kLookupsLeast = 4, kLookupsMost = 1024;  // before each page
-  static constexpr uint32_t kPageEntriesFirst = 128, kPageEntriesMax = 1024;
-  // Once this many subdirectories of one directory were prefetched, the others start at their first
-  // miss. They are probably the classes of a dataset.
-  static constexpr uint32_t kSiblingsLeast = 4;
-  static constexpr size_t kDirectoriesMax = 64 * 1024;
-  static constexpr uint32_t kIdleTicks = 60;  // calls of dropIdle()
   static constexpr size_t kDataBytesMax = 64 * kMiB;
 
-  struct Directory {
-    bool fetching = false, withData = false, childrenWithData = false;
-    uint32_t idleTicks = 0;
-    uint32_t lookups = 0, lookupsWanted = kLookupsLeast;
-    uint32_t absent = 0, absentWanted = kLookupsLeast;
-    uint32_t pageEntries = kPageEntriesFirst;
-    uint32_t prefetchedChildren = 0;
-    uint64_t next = 0;  // cookie of the last name fetched
-  };
-  bool isDue(Directory& directory, InodeId parent);  // needs mutex_
   void fetched(InodeId id, Instant askedAt, Result<DirPage> page);
   void fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page);
   std::shared_ptr<const std::string> counted(std::string data);
@@ -60,8 +49,8 @@ class NamesAhead {
   MdsClient& mds_;
   Inodes& inodes_;
   Coherence& coherence_;
-  std::mutex mutex_;
-  std::unordered_map<InodeId, Directory> directories_;
+  Mutex mutex_;
+  EntryPrefetchRule rule_ GUARDED_BY(mutex_);
   // Of prefetched data that has not been read yet.
   std::shared_ptr<std::atomic<size_t>> dataBytes_ = std::make_shared<std::atomic<size_t>>(0);
 };

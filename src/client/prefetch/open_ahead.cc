@@ -41,7 +41,8 @@ void OpenAhead::read(Inode& inode, size_t bytes) {
     sizeBytes = inode.attributes.sizeBytes;
   }
   if (id == kNoInode || !data_.isOn()) return;
-  epoch_.read(id, inode.id, sizeBytes);
+  const size_t unknown = names_.unknownEntries(id);
+  epoch_.read(id, unknown, inode.id, sizeBytes);
   std::unique_lock lock(mutex_);
   auto* directory = use(id);
   if (directory == nullptr) return;
@@ -49,7 +50,9 @@ void OpenAhead::read(Inode& inode, size_t bytes) {
     auto next = directory->order->note(inode.id);
     lock.unlock();
     for (auto& file : next) open(file.inode);
-  } else if (++directory->reads % kReadsPerPage == 0 && !std::exchange(directory->listing, true)) {
+  } else if (++directory->reads % kReadsPerPage == 0 &&
+             directory->reads * kUnknownNamesPerRead >= unknown &&
+             !std::exchange(directory->listing, true)) {
     uint64_t after = directory->cookie;
     lock.unlock();
     mds_.readdir(id, after, kPageNames, Listed::kNames,

@@ -13,6 +13,7 @@
 #include "client/mds/mds_client.h"
 #include "client/prefetch/epoch_ahead.h"
 #include "client/prefetch/file_order.h"
+#include "client/prefetch/names_ahead.h"
 #include "client/prefetch/read_ahead.h"
 #include "client/prefetch/small_files.h"
 
@@ -20,8 +21,14 @@ namespace trainfs::client {
 
 class OpenAhead {
  public:
-  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, SmallFiles& smallFiles)
-      : mds_(mds), inodes_(inodes), data_(data), smallFiles_(smallFiles), epoch_(inodes, smallFiles) {}
+  OpenAhead(MdsClient& mds, Inodes& inodes, NamesAhead& names, ReadAhead& data,
+            SmallFiles& smallFiles)
+      : mds_(mds),
+        inodes_(inodes),
+        names_(names),
+        data_(data),
+        smallFiles_(smallFiles),
+        epoch_(inodes, smallFiles) {}
 
   void read(Inode& inode, size_t bytes);  // a file counts once all of it is read
   // Forgets directories where nothing was read since the last time. Now and then.
@@ -32,6 +39,8 @@ class OpenAhead {
   static constexpr size_t kDirectoriesMax = 8, kReadsUntilUnused = 256;
   // A directory is listed only as long as files are read there.
   static constexpr size_t kReadsPerPage = 8;
+  // A client that reads a smaller share of the directory does not list it at all.
+  static constexpr size_t kUnknownNamesPerRead = 16;
   static constexpr uint32_t kPageNames = 4096, kPagesMax = 16;  // others are not read ahead
 
   struct Directory {
@@ -50,6 +59,7 @@ class OpenAhead {
 
   MdsClient& mds_;
   Inodes& inodes_;
+  NamesAhead& names_;
   ReadAhead& data_;
   SmallFiles& smallFiles_;
   EpochAhead epoch_;

@@ -216,10 +216,10 @@ void Session::end(std::chrono::milliseconds timeout) {
 }
 
 void Session::keepDirectory(const Pin& directory) {
-  std::unordered_map<InodeId, Pin> dropped;
+  Pin evicted;  // released without the lock
   const std::lock_guard lock(directoriesMutex_);
-  if (directories_.size() >= kDirectoriesMax) dropped.swap(directories_);
-  directories_.try_emplace(directory.get()->id, directory);
+  Pin& kept = directories_.use(directory.get()->id, &evicted);
+  if (kept.get() == nullptr) kept = directory;
 }
 
 const LoopPtr& Session::background() {

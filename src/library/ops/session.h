@@ -6,8 +6,8 @@
 #include <mutex>
 #include <string>
 #include <thread>
-#include <unordered_map>
 
+#include "client/base/clock_map.h"
 #include "client/client.h"
 #include "client/move/unsharer.h"
 #include "library/base/options.h"
@@ -85,7 +85,7 @@ class Session {
   std::once_flag ended_;
 
   std::mutex directoriesMutex_;
-  std::unordered_map<InodeId, Pin> directories_;
+  client::ClockMap<InodeId, Pin> directories_{kDirectoriesMax};
 
   const LoopPtr background_ = std::make_shared<Loop>();
   std::once_flag backgroundStarted_;

@@ -135,12 +135,47 @@ TEST_CASE("a huge directory does not displace the path to it", "[client]") {
   CHECK(table.entries.hasRoomFor(1));
 }
 
+TEST_CASE("a full table keeps the entries in use, and most of a cycle", "[client]") {
+  constexpr uint64_t kLimit = 1000, kHot = 20, kCycle = 1100, kRounds = 5;
+  for (const uint64_t directories : {1, 50}) {
+    Table table;
+    table.entries.setLimit(kLimit);
+    const auto misses = [&](InodeId directory, const std::string& name) {
+      if (table.find(directory, name)) return 0;
+      table.entries.put({directory, name}, {kSample}, 0);
+      return 1;
+    };
+    uint64_t hotMisses = 0, coldMisses = 0;
+    for (uint64_t i = 0; i < (kRounds + 1) * kCycle; ++i) {
+      hotMisses += misses(kImages, "hot" + std::to_string(i % kHot));
+      coldMisses += misses({kImages.value + (i % directories)}, std::to_string(i % kCycle));
+    }
+    CAPTURE(directories);
+    CHECK(hotMisses <= kHot + (kRounds * kCycle / 50));
+    CHECK(coldMisses - kCycle <= kRounds * kCycle * 2 / 3);
+  }
+}
+
+TEST_CASE("only the first use of an entry from a page is reported", "[client]") {
+  Table table;
+  const auto isFirstUse = [&] {
+    const auto found = table.entries.find({kImages, "a"});
+    return found && found->target.prefetched;
+  };
+  table.entries.put({kImages, "a"}, {.inode = kSample, .prefetched = true}, 0);
+  CHECK(table.entries.has({kImages, "a"}));
+  CHECK(isFirstUse());
+  table.entries.put({kImages, "a"}, {.inode = kSample, .prefetched = true}, 0);
+  CHECK_FALSE(isFirstUse());
+}
+
 TEST_CASE("negative entries do not fill the table", "[client]") {
   Table table;
   table.entries.put({kClasses, "there"}, {kSample}, 0);
   for (size_t i = 0; i < 2 * EntryTable::kNegativeMax + 1; ++i)
     table.entries.put({kClasses, std::to_string(i)}, {}, 0);
   CHECK(table.entries.size() <= EntryTable::kNegativeMax);
+  CHECK(table.entries.size() >= EntryTable::kNegativeMax * 7 / 8);
   CHECK(table.find(kClasses, "there") == kSample);
 }
 

@@ -16,11 +16,11 @@ TEST_CASE("no page of names is fetched for which there is no room", "[client]") 
     DirPage page{.keepNames = true};
     while (page.entries.size() < entriesMax) {
       ++fetched;
-      page.entries.push_back({std::to_string(fetched), fetched, f.mds.node});
+      page.entries.push_back({std::to_string(fetched), fetched << 48, f.mds.node});
     }
     return page;
   };
-  for (int i = 0; i < 400; ++i) names.lookedUp(kRootInode);
+  for (int i = 0; i < 4000; ++i) names.lookedUp(kRootInode);
   CHECK(fetched > 8'000);
   CHECK(fetched <= 10'000);
 }
