@@ -70,6 +70,7 @@ class ClockMap {
       at = isDone(at->second.value) ? slots_.erase(at) : std::next(at);
   }
 
+  void clear() { slots_.clear(); }
   size_t size() const { return slots_.size(); }
 
  private:

@@ -48,8 +48,8 @@ class EntryTable {
   static constexpr uint32_t kReleasedTicks = 2;
 
   struct Target {
-    InodeId inode;         // kNoInode: the name does not exist
-    bool foreign = false;  // see LookedUp::foreignFile
+    InodeId inode;            // kNoInode: the name does not exist
+    bool foreign = false;     // see LookedUp::foreignFile
     bool prefetched = false;  // it came with a page, and find() has not returned it before
   };
   struct Found {

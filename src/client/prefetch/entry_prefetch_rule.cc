@@ -78,9 +78,9 @@ uint32_t EntryPrefetchRule::entriesDue(const Directory& directory, const Family&
   if (size && pass.uses * family.terms().shareToBuy >= *size) {
     // Waiting for a larger budget saves requests.
     const uint64_t rest = *size - std::min(*size, pass.fetched);
-    const uint64_t awaited =
-        *size <= kWholeEntriesMax / 4 ? rest
-                                      : std::min({rest, *size / kPagesPerPass, kAwaitedEntriesMax});
+    const uint64_t awaited = *size <= kWholeEntriesMax / 4
+                                 ? rest
+                                 : std::min({rest, *size / kPagesPerPass, kAwaitedEntriesMax});
     if (budget >= awaited) return std::min(budget, std::max<uint64_t>(*size * 2, kProbeEntries));
   }
   const bool isProbeDue = pass.fetched == 0 && !directory.wasFetched && pass.uses >= kMissesLeast;

@@ -2,9 +2,10 @@
 // NamesAhead and the simulated clients of tools/load both use it. Pure: no clock and no lock.
 //
 // It is a rent-or-buy rule. Each name that the client uses earns a few entries, and pages never
-// exceed what was earned. Sibling directories share that budget: they are usually the classes of one
-// dataset. A small first page shows the size of a directory, because cookies are hashes. Further
-// pages follow only when the client has used a fair part of the directory, or of earlier pages.
+// exceed what was earned. Sibling directories share that budget: they are usually the classes of
+// one dataset. A small first page shows the size of a directory, because cookies are hashes.
+// Further pages follow only when the client has used a fair part of the directory, or of earlier
+// pages.
 #pragma once
 
 #include <cstddef>
@@ -90,8 +91,8 @@ class EntryPrefetchRule {
     bool wasFetched = false;  // a pass has reached the end
     bool isTooLarge = false;  // for one page to show which names are absent
     uint32_t idleTicks = 0;
-    uint32_t reserved = 0;                    // of the budget, for the page in flight
-    uint32_t misses = 0, missesWanted = 0;    // before the next page
+    uint32_t reserved = 0;                  // of the budget, for the page in flight
+    uint32_t misses = 0, missesWanted = 0;  // before the next page
     uint32_t absent = 0, absentWanted = kMissesLeast;
     uint64_t size = 0;  // an estimate; 0: unknown
     Pass pass;

@@ -108,9 +108,9 @@ TEST_CASE("lookups in the order of a listing are prefetched at once", "[client]"
 TEST_CASE("directories that are read one after another pay for the next one", "[client]") {
   constexpr size_t kDirectories = 200, kEach = 100;
   Job job(kDirectories, kEach, 1);
-  auto order = job.shuffled();
-  std::ranges::stable_sort(order, {}, [](size_t file) { return file / kEach; });
-  for (const size_t file : order) job.open(file);
+  constexpr size_t kStride = 37;  // visits all files of a directory, not in listing order
+  for (size_t i = 0; i < kDirectories * kEach; ++i)
+    job.open((i / kEach * kEach) + (i * kStride % kEach));
   CHECK(job.requests() <= (2 * kDirectories) + 30);
 }
 

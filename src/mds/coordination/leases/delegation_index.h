@@ -141,7 +141,7 @@ class DelegationIndex {
   std::map<SessionId, std::unordered_map<InodeId, Delegation>> sessions_;
   std::deque<Item> trackOrder_;  // may name items that are no longer tracked
   size_t delegations_ = 0;
-  size_t hand_ = 0;  // the bucket at which leastUsed() continues, in any session
+  size_t hand_ = 0;            // the bucket at which leastUsed() continues, in any session
   size_t trackedHolders_ = 0;  // may include sessions whose delegation is gone
   uint64_t steps_ = 0;
 };

@@ -320,7 +320,8 @@ void LeaseService::shed() {
   if (table_.size() <= wanted) return;
   std::vector<Holding> holdings;
   for (auto& session : sessions_.all())
-    if (session->callback != nullptr && clock_.now() < session->lastRenewal + options_.clientTerm / 2)
+    if (session->callback != nullptr &&
+        clock_.now() < session->lastRenewal + options_.clientTerm / 2)
       holdings.push_back({session->id, table_.delegations(session->id)});
   // The last delegation of a directory counts twice.
   const size_t excess = std::min((table_.size() - wanted + 1) / 2, kShedPerTickMax);
