@@ -2,6 +2,7 @@
 // what is damaged, or a value that is written and read back the same.
 #include <kj/exception.h>
 
+#include "mds/state/model/access_time_records.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
@@ -93,7 +94,17 @@ void decodeAsAcl(std::string_view bytes) {
   require(decodeAcl(encodeAcl(*acl)).ok() && permissionsOf(*acl) == 0751);
 }
 
+// These decoders do not throw, so every input goes through them.
+void decodeAsAccessTimes(std::string_view bytes) {
+  if (const auto tiers = decodeAccessTiers(bytes)) require(encodeAccessTiers(*tiers) == bytes);
+  const auto first = seekInAccessChunk(bytes, kNoInode);
+  if (const auto entries = decodeAccessChunk({UINT64_MAX}, bytes))
+    require(encodeAccessChunk(*entries) == bytes && first && first->inode == (*entries)[0].inode);
+  isAccessRecordIntact(bytes, bytes);
+}
+
 void decodeAs(uint8_t kind, std::string_view bytes) {
+  decodeAsAccessTimes(bytes);
   switch (kind) {
     case 0:
       roundTrip(bytes, [](auto bytes) { return decodeInode({5}, bytes); }, encodeInode);

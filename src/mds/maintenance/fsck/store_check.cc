@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mds/state/accounting/quota.h"
+#include "mds/state/model/access_time_records.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/model/command_record.h"
 #include "mds/state/namespace/directory.h"
@@ -100,6 +101,10 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
                             decodeMove(inodeIn(key), value).session.value);
     case 'J':
       return requireInode("layout generation belongs to a missing inode: inode", inodeIn(key));
+    case 'A':
+      if (!isAccessRecordIntact(key, value))
+        problem("corrupt record of access times: bytes", value.size());
+      return;
     case 'E':
       return requireInode("heat belongs to a missing inode: inode", inodeIn(key));
     case 'C':

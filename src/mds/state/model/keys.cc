@@ -263,6 +263,17 @@ std::string heatKey(InodeId inode) {
   return tagged(kHeatPrefix, inode.value);
 }
 
+std::string accessTierPrefix(uint8_t tier) {
+  return tagged(kAccessTiersKey, tier);
+}
+std::string accessChunkKey(uint8_t tier, InodeId bound) {
+  return tagged(kAccessTiersKey, tier, bound.value);
+}
+std::optional<InodeId> boundOfAccessChunkKey(std::string_view key) {
+  if (key.size() != 1 + 1 + 8) return std::nullopt;
+  return InodeId{readBigEndian(key.substr(2))};
+}
+
 std::string ostKey(uint32_t index) {
   return tagged(kOstsPrefix, index);
 }

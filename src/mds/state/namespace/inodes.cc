@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "mds/state/accounting/quota.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "striping/layout.h"
@@ -26,6 +27,7 @@ void destroy(Txn& txn, const InodeRecord& record, Time now) {
   txn.erase(dataKey(inode));
   txn.erase(usedGenerationKey(inode));
   txn.erase(heatKey(inode));
+  eraseAccessTime(txn, record.attributes);
   txn.erase(inodeKey(inode));
   charge(txn, &record.attributes, nullptr, now);
 }

@@ -10,6 +10,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/records.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
@@ -22,8 +23,9 @@
 namespace trainfs::mds {
 namespace {
 
-Node toNode(const View& view, const InodeRecord& record) {
-  return {.attributes = record.attributes,
+Node toNode(const View& view, const InodeRecord& record, AccessTimeReader* times = nullptr) {
+  return {.attributes = times != nullptr ? times->current(record.attributes)
+                                         : withAccessTime(view, record.attributes),
           .layoutRecord = record.layout,
           .parent = coveringDirectory(view, record),
           .stripes = record.stripes,
@@ -36,13 +38,13 @@ bool isAllOnMdt(const Node& node) {
          striping::bytesOnMdt(node.layout(), {0, size}) == size;
 }
 
-Node requireNode(const View& view, const EntryRecord& entry) {
+Node requireNode(const View& view, const EntryRecord& entry, AccessTimeReader* times = nullptr) {
   auto record = findInode(view, entry.inode);
   if (!record && entry.inode.birthMdt() != mdtIndex(view))
     return nodeElsewhere(entry.inode, entry.type);
   KJ_REQUIRE(record.has_value(), "a directory entry refers to a missing inode", entry.inode.value);
   if (!record->stripes.empty()) return nodeElsewhere(entry.inode, entry.type);
-  return toNode(view, *record);
+  return toNode(view, *record, times);
 }
 
 uint64_t number(const View& view, std::string_view key) {
@@ -106,6 +108,7 @@ Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t
       isSnapshotsEntry(*directory, kSnapshotsName) &&
       (mayOmitSnapshots || featureLevels(view).level >= kLevelOwnedSnapshots);
   auto from = entryPlaceKey(dir, first);
+  AccessTimeReader times(view);
   view.scan(from, directoryPrefix(dir), [&](std::string_view key, std::string_view value) {
     auto [place, name] = parseEntryKey(key);
     // It takes no room, so only a page with `end` can be empty.
@@ -119,7 +122,7 @@ Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t
       return true;
     }
     auto& added = page.entries.emplace_back(
-        DirEntry{std::string(name), place.cookie(), entry.inode, requireNode(view, entry)});
+        DirEntry{std::string(name), place.cookie(), entry.inode, requireNode(view, entry, &times)});
     bytes += name.size() + sizeof(Node) + added.node.layoutRecord.size();
     if (listed == Listed::kNodesWithData && isAllOnMdt(added.node)) {
       added.data = dataOf(view, entry.inode);

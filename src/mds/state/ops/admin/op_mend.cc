@@ -8,6 +8,7 @@
 
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
+#include "mds/state/model/access_time_records.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
@@ -67,6 +68,8 @@ class Mender {
             !txn_.get(sessionKey(move.session)))
           abandonMove(txn_, inodeIn(op_.key), move);
         return;
+      case 'A':
+        return eraseUnless(isAccessRecordIntact(op_.key, value));
       case 'J':
       case 'E':
         return eraseUnless(txn_.get(inodeKey(inodeIn(op_.key))).has_value());

@@ -8,6 +8,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
@@ -64,7 +65,7 @@ Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn) {
   auto layout = decodeLayoutOf(*source);
   if (auto allowed = mayShare(txn, op.source, layout); !allowed) return allowed.error();
   const auto before = target->attributes;
-  target->attributes = clonedAttributes(op.caller, source->attributes, before);
+  target->attributes = clonedAttributes(op.caller, withAccessTime(txn, source->attributes), before);
   if (op.seal) target->attributes.flags |= sealBy(op.caller.uid, mayBeTenants(txn, before));
   ++target->attributes.settings;
   target->attributes.setAt = command.now;
@@ -73,6 +74,7 @@ Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn) {
   if (auto allowed = mayCharge(txn, charged, &before, &target->attributes); !allowed)
     return allowed.error();
 
+  eraseAccessTime(txn, before);
   shareData(txn, *source, std::move(layout), *target, decodeLayoutOf(*target).generation);
   replaceXattrs(txn, op.target, clonedXattrs(txn, op.caller, op.source));
   charge(txn, &before, &target->attributes, command.now);

@@ -13,6 +13,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/records.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/inode_acls.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
@@ -174,6 +175,7 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
   if (cut ? op.keepBytes == 0 : (op.mask & kSetSize) && op.sizeBytes == 0)
     leaveSharedObjects(txn, *record);
   if ((op.mask & kSetSize) && op.sizeBytes == 0) leaveLostOsts(txn, command.session, *record);
+  if (op.mask & (kSetAtime | kSetAtimeNow)) eraseAccessTime(txn, attributes);
   if (op.mask & kSetAtime) attributes.atime = op.atime;
   if (op.mask & kSetMtime) attributes.mtime = op.mtime;
   if (op.mask & kSetAtimeNow) attributes.atime = command.now;

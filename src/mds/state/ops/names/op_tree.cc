@@ -10,6 +10,7 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/names.h"
@@ -95,7 +96,8 @@ class TreeActions {
   }
 
   Status fill(InodeRecord& clone, InodeRecord& source) {
-    clone.attributes = clonedAttributes(command_.identity, source.attributes, clone.attributes);
+    clone.attributes = clonedAttributes(command_.identity, withAccessTime(txn_, source.attributes),
+                                        clone.attributes);
     if (auto allowed = mayCharge(txn_, command_, nullptr, &clone.attributes); !allowed)
       return allowed;
     if (!source.isRegular()) return Done{};
@@ -136,8 +138,10 @@ class TreeActions {
     if (auto allowed = maySetXattrs(*target); !allowed) return allowed;
     auto& attributes = target->attributes;
     const auto before = attributes;
-    attributes = clonedAttributes(command_.identity, source->attributes, before);
+    attributes =
+        clonedAttributes(command_.identity, withAccessTime(txn_, source->attributes), before);
     if (auto allowed = mayCharge(txn_, command_, &before, &attributes); !allowed) return allowed;
+    eraseAccessTime(txn_, attributes);
     attributes.mtime = action.mtime;
     ++attributes.settings;
     attributes.setAt = command_.now;

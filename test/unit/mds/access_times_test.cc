@@ -1,0 +1,138 @@
+// The table of access times: what it returns, and how much it writes.
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <numeric>
+#include <optional>
+#include <random>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "fixture.h"
+#include "lib/cpp/seed.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/access_time_table.h"
+
+namespace trainfs::mds::access_times_test {
+
+// Counts a page for each value that is written, as if no two of them ever shared a commit.
+struct PageCounter final : Txn {
+  explicit PageCounter(Store& store) : below(store.begin()) {}
+  std::optional<std::string_view> get(std::string_view key) const override {
+    return below->get(key);
+  }
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    below->scan(from, prefix, visit);
+  }
+  void put(std::string_view key, std::string_view value) override {
+    ++pages;
+    below->put(key, value);
+  }
+  void erase(std::string_view key) override { below->erase(key); }
+  void commit() override { below->commit(); }
+
+  std::unique_ptr<Txn> below;
+  uint64_t pages = 0;
+};
+
+Attributes fileNumbered(uint64_t number) {
+  return {.inode = {number}, .mode = S_IFREG};
+}
+
+TEMPLATE_TEST_CASE("access times are kept outside the inode record", "[mds]", MemStore, LmdbStore) {
+  Fixture<TestType> fs;
+  REQUIRE(fs.error(RaiseLevelOp{.floor = kLevelScale, .level = kLevelScale}) == 0);
+  const InodeId file = fs.file(kRootInode, "file");
+  const auto record = fs.content().at(inodeKey(file));
+  const auto read = [&](Time time) {
+    REQUIRE(fs.error(AccessedOp{{{file, time, fs.attributes(file).settings}}}) == 0);
+    return fs.attributes(file).atime;
+  };
+  CHECK(read({5000, 1}) == Time{5000, 1});
+  CHECK(read({4000, 0}) == Time{5000, 1});
+  CHECK(fs.content().at(inodeKey(file)) == record);
+  CHECK(lookup(*fs.view(), kRootInode, "file")->attributes.atime == Time{5000, 1});
+  const auto page = readdir(*fs.view(), kRootInode, 0, 10, Listed::kNodes, true);
+  CHECK(page->entries.at(0).node.attributes.atime == Time{5000, 1});
+
+  REQUIRE(fs.error(SetAttrOp{.inode = file, .mask = kSetMode, .mode = 0600}) == 0);
+  CHECK(fs.attributes(file).atime == Time{5000, 1});
+  REQUIRE(fs.error(SetAttrOp{.inode = file, .mask = kSetAtime, .atime = {-7, 0}}) == 0);
+  CHECK(fs.attributes(file).atime == Time{-7, 0});
+  CHECK(read({-3, 0}) == Time{-3, 0});
+  CHECK(read({6000, 0}) == Time{6000, 0});
+  REQUIRE(fs.error(UnlinkOp{.parent = kRootInode, .name = "file"}) == 0);
+  CHECK_FALSE(fs.view()->hasAny(kAccessTiersKey));
+}
+
+TEST_CASE("an MDT below the level stores access times in the inode record", "[mds]") {
+  Fixture<MemStore> fs;
+  REQUIRE(fs.error(RaiseLevelOp{.floor = kLevelScale, .level = kLevelWriteBehind}) == 0);
+  const InodeId file = fs.file(kRootInode, "file");
+  REQUIRE(fs.error(AccessedOp{{{file, {5000, 1}, 0}}}) == 0);
+  CHECK(fs.attributes(file).atime == Time{5000, 1});
+  CHECK_FALSE(fs.view()->hasAny(kAccessTiersKey));
+}
+
+TEST_CASE("the table of access times agrees with a map", "[mds]") {
+  constexpr uint64_t kFiles = 60'000;
+  SEEDED(random);
+  MemStore store;
+  const auto txn = store.begin();
+  std::vector<uint64_t> times(kFiles + 1);
+  uint64_t now = 0;
+  for (int round = 0; round < 250; ++round) {
+    const uint64_t first = random.chance(70) ? 1 : random.between(1, kFiles);
+    AccessEntries batch(random.between(1, kAccessedMax));
+    for (auto& entry : batch) {
+      entry = {{random.between(first, kFiles)}, ++now};
+      times[entry.inode.value] = now;
+    }
+    putAccessTimes(*txn, batch);
+    for (const uint64_t file : {batch[0].inode.value, uint64_t{random.between(1, kFiles)}}) {
+      eraseAccessTime(*txn, fileNumbered(file));
+      times[file] = 0;
+    }
+  }
+  CHECK(txn->hasAny(accessTierPrefix(2)));
+  AccessTimeReader reader(*txn);
+  size_t wrong = 0;
+  for (uint64_t i = 1; i <= kFiles; ++i) {
+    for (const uint64_t file : {i, uint64_t{random.between(1, kFiles)}})
+      wrong += reader.current(fileNumbered(file)).atime.nanoseconds != times[file] ? 1 : 0;
+  }
+  CHECK(wrong == 0);
+  txn->forEach(kAccessTiersKey,
+               [](auto key, auto value) { REQUIRE(isAccessRecordIntact(key, value)); });
+}
+
+TEST_CASE("a shuffled read of many files writes few pages", "[mds]") {
+  constexpr uint64_t kFiles = 128 * kAccessedMax;
+  std::vector<uint64_t> order(kFiles);
+  std::iota(order.begin(), order.end(), 2);
+  std::ranges::shuffle(order, std::mt19937_64(kFiles));
+  MemStore store;
+  PageCounter txn(store);
+  AccessEntries batch;
+  for (const uint64_t file : order) {
+    batch.push_back({{file}, file});
+    if (batch.size() == kAccessedMax) putAccessTimes(txn, std::exchange(batch, {}));
+  }
+  CHECK(txn.pages <= kFiles / 10);
+}
+
+TEST_CASE("a corrupt chunk of access times fails no request", "[mds]") {
+  MemStore store;
+  const auto txn = store.begin();
+  putAccessTimes(*txn, {{{5}, 1}});
+  const auto key = accessChunkKey(0, {UINT64_MAX});
+  txn->put(key, "corrupt");
+  CHECK_FALSE(isAccessRecordIntact(key, "corrupt"));
+  CHECK(withAccessTime(*txn, fileNumbered(5)).atime == Time{});
+  putAccessTimes(*txn, {{{5}, 2}});
+  CHECK(withAccessTime(*txn, fileNumbered(5)).atime == Time{0, 2});
+}
+
+}  // namespace trainfs::mds::access_times_test
