@@ -1,0 +1,106 @@
+"""epoch_costs.py STEP MOUNT MDS_PID MDS_ADDRESS SEED: what shuffled reads cost the MDS."""
+
+import os
+import random
+import re
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import trainfs
+from small_file_requests import cost
+
+STEP, MOUNT, PID, ADDRESS, SEED = sys.argv[1:]
+FLAT, CLASSES, CLASS_FILES = 24_000, 30, 200
+DATASETS = (
+    [f"flat/{n}" for n in range(FLAT)],
+    [f"classes/{n % CLASSES}/{n}" for n in range(CLASSES * CLASS_FILES)],
+)
+choice = random.Random(int(SEED))
+
+
+def shuffled(names, share=1.0):
+    return choice.sample(names, int(len(names) * share))
+
+
+def sent_bytes():
+    lines = subprocess.run(["ss", "-HOtinp"], capture_output=True, text=True, check=True).stdout.splitlines()
+    return sum(int(n) for line in lines if f"pid={PID}," in line for n in re.findall(r"bytes_acked:(\d+)", line))
+
+
+def written_bytes():
+    """`wchar` also counts replies, and `write_bytes` misses pages that were dirty already."""
+    fields = dict(line.split(": ") for line in Path(f"/proc/{PID}/io").read_text().splitlines())
+    return int(fields["wchar"]), int(fields["write_bytes"])
+
+
+def stat_all(names):
+    return [os.stat(f"{MOUNT}/{name}") for name in names]
+
+
+def make():
+    for name in DATASETS[0] + DATASETS[1]:
+        path = Path(MOUNT, name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with path.open("wb") as file:
+            file.truncate(1)  # a read of an empty file does not reach the client
+
+
+def check_shares(stat):
+    for names in DATASETS:
+        share = shuffled(names, 0.02)
+        before = sent_bytes()
+        for name in share:
+            stat(name)
+        each = (sent_bytes() - before) / len(share)
+        print(f"{STEP}: {each:.0f} bytes sent for each of {len(share)} files")
+        assert 0 < each < 2000
+
+
+def mount_share():
+    check_shares(lambda name: os.stat(f"{MOUNT}/{name}"))
+
+
+def library_share():
+    with trainfs.Volume(ADDRESS, "trainfs").mount() as volume:
+        check_shares(lambda name: volume.stat(f"/{name}"))
+
+
+def whole():
+    for names in DATASETS:
+        requests = cost(MOUNT, stat_all, shuffled(names))["mds.questions"]
+        print(f"{requests} requests for {len(names)} files")
+        assert requests < len(names) / 6
+
+
+def has_access_time(name):
+    """A new session has no cached atime."""
+    with trainfs.Volume(ADDRESS, "trainfs").mount() as volume:
+        found = volume.stat(f"/{name}")
+    return found.st_atime_ns > found.st_ctime_ns
+
+
+def first_read():
+    names = shuffled(DATASETS[0])
+    stat_all(names)
+    before = written_bytes()
+    for name in names:
+        assert Path(MOUNT, name).read_bytes() == b"\0"
+    # The last batch follows within seconds.
+    deadline = time.monotonic() + 60
+    while not has_access_time(names[-1]):
+        assert time.monotonic() < deadline, "the MDS does not get the access times"
+        time.sleep(1)
+    each = max(after - earlier for earlier, after in zip(before, written_bytes(), strict=True)) / len(names)
+    print(f"{each:.0f} bytes written for each of {len(names)} files")
+    assert each < 512
+
+
+def access_times():
+    read, unread = (stat_all(names) for names in DATASETS)
+    assert all(each.st_atime_ns > each.st_ctime_ns for each in read)
+    assert all(each.st_atime_ns <= each.st_ctime_ns for each in unread)
+
+
+globals()[STEP]()
