@@ -10,6 +10,7 @@
 #include "auth/audit.h"
 #include "auth/keyring.h"
 #include "base/usable_cpus.h"
+#include "oss/chain/marks.h"
 #include "oss/control/addresses.h"
 #include "oss/control/control.h"
 #include "oss/control/disk_watch.h"
@@ -151,6 +152,9 @@ std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock, boo
   std::string note = std::string(VerifierNote::kDirectory) + "/" + ost->target.uuid;
   ost->index =
       std::make_unique<ObjectIndex>(directory + "/index", note, bootOfMachine(), olderCopy);
+  // The index and the objects of a copy may be from different times.
+  if (olderCopy && !ChainMarks::eraseAllCursors(*ost->index))
+    throw std::runtime_error(directory + "/index: cannot erase the progress of resyncs");
   ost->unclean = ost->index->foundUnclean();
   return ost;
 }

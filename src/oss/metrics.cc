@@ -52,6 +52,9 @@ void fillChains(MetricsPage& page, const Ost& ost) {
           "Data received to catch up or rebuild this OST.", counts.resyncReceivedBytes);
   counter("trainfs_ost_resync_objects_total", "Objects that this OST has resynced on other OSTs.",
           counts.resyncObjects);
+  counter("trainfs_ost_resyncs_continued_total",
+          "Times that a worker of this OST continued an interrupted resync of another OST.",
+          counts.resyncsContinued);
   counter("trainfs_ost_repaired_blocks_total", "Corrupt blocks rewritten from another copy.",
           counts.repairedBlocks);
   counter("trainfs_ost_repair_failures_total",

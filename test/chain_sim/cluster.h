@@ -61,6 +61,7 @@ struct Cluster {
   Network* network = nullptr;
   Duration term{};  // of leases
   uint32_t workersMax = 1;
+  bool storesCursors = false;  // as from feature level 12 on
   uint64_t rebuildBytesPerSecond = 0, rebuildAfterSeconds = 0;
   oss::ChainLimits chainLimits;
   oss::ObjectStoreLimits storeLimits;

@@ -138,9 +138,14 @@ void Disk::apply(const oss::IndexChange& change) {
   using Kind = oss::IndexChange::Kind;
   changed = true;
   if (change.kind == Kind::kKeys) {
-    for (const auto& key : change.addKeys)
+    for (const auto& key : change.addKeys) {
       if (world_.weakened != Rule::kOwedMarks || !isOfKind(key, oss::Mark::kOwed))
-        marks.insert(key);
+        marks.try_emplace(key);
+      storedCursor |= isOfKind(key, oss::Mark::kCursor);
+    }
+    for (const auto& [key, value] : change.putKeys)
+      if (world_.weakened != Rule::kOwedMarks)
+        marks[key] = world_.weakened == Rule::kOwedEpochs ? "" : value;
     for (const auto& key : change.eraseKeys) marks.erase(key);
     return;
   }
@@ -169,6 +174,11 @@ void Disk::apply(const oss::IndexChange& change) {
 
 bool Disk::has(oss::Mark mark, ChainId chain, const ObjectId& object) const {
   return marks.contains(keyOfMark(mark, chain, object));
+}
+
+bool Disk::hasCursors() const {
+  return std::ranges::any_of(
+      marks, [](const auto& mark) { return isOfKind(mark.first, oss::Mark::kCursor); });
 }
 
 bool Disk::isInDoubt(const ObjectId& object, uint32_t cell) const {
@@ -212,7 +222,7 @@ void Disk::cutPower() {
   syncNames();
   if (!stoppedInOrder) verifier = world_.random() | 1;
   if (world_.weakened == Rule::kOpenMarks)
-    std::erase_if(marks, [](const std::string& key) { return isOfKind(key, oss::Mark::kOpen); });
+    std::erase_if(marks, [](const auto& mark) { return isOfKind(mark.first, oss::Mark::kOpen); });
   changed = true;
 }
 

@@ -79,6 +79,7 @@ class Disk {
 
   void apply(const oss::IndexChange& change);
   bool has(oss::Mark mark, ChainId chain, const ObjectId& object) const;
+  bool hasCursors() const;
   // Its checksum is made from the file's contents if the server ends now.
   bool isInDoubt(const ObjectId& object, uint32_t cell) const;
   bool isDurable(const ObjectId& object) const;
@@ -91,13 +92,14 @@ class Disk {
   uint64_t verifier;
   uint64_t lastRunVerifier = 0;
   bool stoppedInOrder = true;
-  bool changed = false;  // since the invariants were checked
+  bool changed = false;       // since the invariants were checked
+  bool storedCursor = false;  // likewise
   Fill fill = Fill::kRoomy;
   uint32_t failingReads = 0, failingWrites = 0;  // so many of the next ones return EIO
   uint64_t roomyBytes = kRoomyBytesMax;
   std::map<ObjectId, oss::StoredRecord> records;
   std::map<ObjectId, std::vector<uint64_t>> dirtyLists, unprovenLists;
-  std::set<std::string> marks;
+  std::map<std::string, std::string> marks;  // with their values
 
  private:
   struct Name {

@@ -108,6 +108,15 @@ void Faults::cutPower(Node& node) {
                files.empty() ? " nothing" : files.c_str());
 }
 
+void Faults::crash(Node& node, Duration time) {
+  const Duration usual = std::exchange(restartAfter_, time);
+  if (world_.chance(50))
+    kill(node);
+  else
+    cutPower(node);
+  restartAfter_ = usual;
+}
+
 void Faults::pause(Node& node) {
   if (!node.server) return;
   world_.trace("FAULT: OST %u is paused", node.ost);

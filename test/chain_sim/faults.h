@@ -19,6 +19,9 @@ class Faults {
   void inject(Node& node);
   void rot(Node& node);
   void endAll();
+  // Kills the server or cuts its power. Once the random faults have ended, it stays down for
+  // `time`.
+  void crash(Node& node, Duration time);
   // For a whole chain at rest: a block that has lost its checksum in a crash is corrupt.
   void crashWithRot(Object& object);
 

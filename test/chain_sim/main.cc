@@ -31,7 +31,8 @@ Runs seeded fault schedules on simulated chains of replicas.
   --trace        print the whole trace of each schedule
   --keep-going   print one line for each failure, and continue
   --weaken RULE  break one rule of the protocol, which must cause a failure:
-                 activation, verifier, lease, open-marks, owed-marks, old-report or flush
+                 activation, verifier, lease, open-marks, owed-marks, owed-epochs,
+                 old-report or flush
 
 Exit status: 0, all invariants hold; 1, a schedule failed; 2, wrong usage.
 

@@ -15,9 +15,10 @@ constexpr Duration kSilenceMax = 3s;
 }  // namespace
 
 const char* nameOf(oss::PeerOp op) {
-  constexpr std::array kNames = {"write",     "punch",  "cut",     "destroy", "put-corrupt",
-                                 "finish",    "settle", "discard", "sync",    "digest",
-                                 "checksums", "fetch",  "list",    "probe",   "clone"};
+  constexpr std::array kNames = {"write",      "punch",       "cut",     "destroy", "put-corrupt",
+                                 "finish",     "settle",      "discard", "sync",    "digest",
+                                 "checksums",  "fetch",       "list",    "probe",   "clone",
+                                 "has-cursor", "store-cursor"};
   const size_t index = static_cast<size_t>(op) - 1;
   return index < kNames.size() ? kNames[index] : "other";
 }

@@ -69,6 +69,13 @@ void Schedule::configure() {
   cluster_.rebuildBytesPerSecond = world_.oneOf({200 * kMiB, 256 * kKiB, 32 * kKiB});
   // With little space, the head asks the other members for theirs before each write.
   const uint64_t roomyBytes = world_.chance(25) ? 2500 * kMiB : Disk::kRoomyBytesMax;
+  // The seed decides this, so that the schedules without cursors take no further random numbers.
+  cluster_.storesCursors = world_.seed % 4 == 2;
+  if (cluster_.storesCursors) {
+    cluster_.chainLimits.cursorEvery = world_.oneOf<milliseconds>({0ms, 0ms, 0ms, 100ms});
+    cluster_.chainLimits.resyncingPerChain = world_.oneOf<uint32_t>({1, 1, 1, 2, 16});
+    interruptions_ = world_.between(0, 6);
+  }
   for (uint32_t ost = 0; ost < osts; ++ost) {
     Node& node = cluster_.nodes.emplace_back(world_, ost);
     node.disk.roomyBytes = roomyBytes;
@@ -79,7 +86,8 @@ void Schedule::configure() {
 
 // A second chain runs in the opposite direction.
 void Schedule::createChains(uint32_t copies) {
-  const uint32_t objects = world_.between(1, 3), chains = objects > 1 && world_.chance(25) ? 2 : 1;
+  const uint32_t objects = world_.between(cluster_.storesCursors ? 2 : 1, 3);
+  const uint32_t chains = objects > 1 && world_.chance(25) ? 2 : 1;
   const uint64_t verifier = world_.random() | 1;
   std::vector<mds::chains::Presence> members;
   for (uint32_t ost = 0; ost < copies; ++ost)
@@ -156,6 +164,41 @@ void Schedule::diskChanged(Node& node) {
   faults_.inject(world_.chance(60) ? node : faults_.victim());
 }
 
+// Interrupts the resync, and changes objects on both sides of its cursor. Without random faults,
+// only a member that does not serve crashes, for long enough to miss the changes.
+void Schedule::cursorStored(Node& node) {
+  if (interruptions_ == 0) return;
+  const ChainRow& row = mdt_.row(cluster_.objects.front().chain);
+  const auto isSyncing = [](const ChainMember& member) {
+    return member.state == MemberState::kSyncing;
+  };
+  const auto syncing = std::ranges::find_if(row.members, isSyncing);
+  if (world_.faulty) {
+    if (!world_.chance(40)) return;
+    const bool hitsSyncing = syncing != row.members.end() && world_.chance(50);
+    faults_.inject(hitsSyncing ? cluster_.nodes[syncing->ost] : faults_.victim());
+  } else {
+    if (syncing == row.members.end() || row.head()->ost != node.ost) return;
+    const Duration untilRebuild = std::chrono::seconds(cluster_.rebuildAfterSeconds) - 500ms;
+    faults_.crash(cluster_.nodes[syncing->ost], std::min(cluster_.term + 10s, untilRebuild));
+    clients_.startChange(cluster_.objects.front(), oss::PeerOp::kWrite);
+  }
+  --interruptions_;
+  for (uint32_t i = world_.between(1, 3); i > 0; --i) clients_.startChange();
+}
+
+// One member misses changes, and its resync is then interrupted.
+void Schedule::interruptResync() {
+  const ChainRow& row = mdt_.row(cluster_.objects.front().chain);
+  faults_.crash(cluster_.nodes[row.members[world_.between(0, row.members.size() - 1)].ost],
+                cluster_.term + 10s);
+  for (Object& object : cluster_.objects) clients_.startChange(object, oss::PeerOp::kWrite);
+  interruptions_ = world_.between(1, 3);
+  advance(2 * cluster_.term);
+  heal();
+  interruptions_ = 0;
+}
+
 void Schedule::advance(Duration time) {
   const Duration end = world_.now() + time;
   while (world_.failure.empty() && world_.step(end)) {
@@ -165,6 +208,7 @@ void Schedule::advance(Duration time) {
       if (!std::exchange(node.disk.changed, false)) continue;
       changed = true;
       diskChanged(node);
+      if (std::exchange(node.disk.storedCursor, false)) cursorStored(node);
     }
     if (changed) checkEqual();
   }
@@ -184,7 +228,11 @@ void Schedule::run() {
   }
   advance(world_.upTo(world_.oneOf<Duration>({10ms, 3 * cluster_.term, 4 * cluster_.term})));
   faults_.endAll();
+  interruptions_ = 0;
   heal();
+  // A corrupt block may have its last valid copy on the member that would crash.
+  const bool hasRot = std::ranges::any_of(cluster_.objects, &Object::rotted);
+  if (cluster_.storesCursors && !hasRot && world_.failure.empty()) interruptResync();
   if (world_.chance(30)) crashWithRot();
   for (Object& object : cluster_.objects)
     for (const auto& member : mdt_.row(object.chain).members)
@@ -285,6 +333,8 @@ std::string Schedule::whyNotWhole() const {
         return text("OST %u does not serve chain %u", member.ost, numberOf(row.id));
     }
   }
+  for (const Node& node : cluster_.nodes)
+    if (node.disk.hasCursors()) return text("OST %u has a cursor", node.ost);
   for (const Object& object : cluster_.objects)
     for (const Node& node : cluster_.nodes)
       if (const auto reason = whyNotSettled(object, node); !reason.empty())

@@ -31,6 +31,8 @@ class Schedule {
   void burst(uint32_t faultPercent);
   void rowChanged(const ChainRow& before, const ChainRow& after, bool forced);
   void diskChanged(Node& node);
+  void cursorStored(Node& node);
+  void interruptResync();
   void advance(Duration time);
   void crashWithRot();
   void failDisk();
@@ -47,9 +49,10 @@ class Schedule {
   Network network_{cluster_};
   Clients clients_{cluster_};
   Faults faults_{cluster_};
-  uint32_t probesMax_ = 0;    // in a burst
-  uint32_t extraBursts_ = 0;  // that may still follow a new row
-  uint32_t ambushes_ = 0;     // faults or changes that may still follow a change of a disk
+  uint32_t probesMax_ = 0;      // in a burst
+  uint32_t extraBursts_ = 0;    // that may still follow a new row
+  uint32_t ambushes_ = 0;       // faults or changes that may still follow a change of a disk
+  uint32_t interruptions_ = 0;  // faults that may still follow a stored cursor
   bool rowsChanged_ = false;
 };
 

@@ -304,8 +304,10 @@ Result<uint64_t> ObjectIndex::Reader::nextChunk(const ObjectId& object, uint64_t
 }
 
 Result<std::string> ObjectIndex::Reader::get(const std::string& key) {
-  if (!chain_sim::Server::current().node.disk.marks.contains(key)) return Errno(ENOENT);
-  return std::string();
+  const auto& marks = chain_sim::Server::current().node.disk.marks;
+  const auto found = marks.find(key);
+  if (found == marks.end()) return Errno(ENOENT);
+  return found->second;
 }
 
 Result<std::vector<std::string>> ObjectIndex::Reader::keys(const std::string& prefix,
@@ -313,8 +315,8 @@ Result<std::vector<std::string>> ObjectIndex::Reader::keys(const std::string& pr
   const auto& marks = chain_sim::Server::current().node.disk.marks;
   std::vector<std::string> found;
   for (auto at = marks.lower_bound(from);
-       at != marks.end() && at->starts_with(prefix) && found.size() < most; ++at)
-    found.push_back(*at);
+       at != marks.end() && at->first.starts_with(prefix) && found.size() < most; ++at)
+    found.push_back(at->first);
   return found;
 }
 

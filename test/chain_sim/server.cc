@@ -39,6 +39,7 @@ Server::Server(Cluster& owner, Node& machine)
   for (uint32_t number = 0; number < count; ++number)
     workers_.emplace_back(*this, oss::WorkerShare{number, count});
   board.setRebuildRate(cluster.rebuildBytesPerSecond);
+  board.allowCursors(cluster.storesCursors);
   board.onChange = [this] {
     for (Worker& each : workers_) after(world.latency(20us), [&each] { each.replicas.refresh(); });
   };
@@ -46,6 +47,8 @@ Server::Server(Cluster& owner, Node& machine)
 }
 
 Server::~Server() {
+  world.count(Count::kContinuedResyncs, board.statistics.resyncsContinued);
+  world.count(Count::kRevisits, board.statistics.resyncRevisits);
   world.count(Count::kRepairs, board.statistics.repairedBlocks);
   world.count(Count::kResignations, board.statistics.resignations);
 }

@@ -28,7 +28,7 @@ std::string text(const char* format, ...) {
 }
 
 World::World(uint64_t seed, Rule weakened, bool tracing)
-    : weakened(weakened), tracing(tracing), state_(seed) {
+    : seed(seed), weakened(weakened), tracing(tracing), state_(seed) {
   state_ = random();
   currentWorld = this;
 }

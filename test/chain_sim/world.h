@@ -25,9 +25,11 @@ enum class Rule : uint8_t {
   kOwedMarks,   // the index stores no `owed` marks
   kOldReport,   // MDT0 promotes members on a report of an earlier epoch
   kFlush,       // fdatasync does nothing
+  kOwedEpochs,  // the index stores `owed` marks without their epochs
 };
-inline constexpr std::array kRuleNames = {"none",       "activation", "verifier",   "lease",
-                                          "open-marks", "owed-marks", "old-report", "flush"};
+inline constexpr std::array kRuleNames = {"none",       "activation", "verifier",
+                                          "lease",      "open-marks", "owed-marks",
+                                          "old-report", "flush",      "owed-epochs"};
 
 // What a run has covered. It is vacuous if one of these stays zero.
 enum class Count : uint8_t {
@@ -46,6 +48,8 @@ enum class Count : uint8_t {
   kEpochs,
   kActivations,
   kResyncs,
+  kContinuedResyncs,
+  kRevisits,
   kReconciliations,
   kCopies,
   kRepairs,
@@ -77,6 +81,8 @@ inline constexpr std::array kCountNames = {"acknowledged writes",
                                            "epochs",
                                            "activations",
                                            "resyncs",
+                                           "continued resyncs",
+                                           "changes behind a cursor",
                                            "reconciliations",
                                            "block copies",
                                            "repaired blocks",
@@ -131,6 +137,7 @@ class World {
   // Only the first failure counts. The schedule stops after the current event.
   void fail(const std::string& why);
 
+  const uint64_t seed;
   const Rule weakened;
   const bool tracing;
   bool faulty = true;           // the first part of a schedule

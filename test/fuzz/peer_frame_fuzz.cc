@@ -1,6 +1,7 @@
 // Frames between the members of a chain: refused, or safe to execute and the same when sent on.
 #include <cstring>
 
+#include "oss/chain/resync_cursor.h"
 #include "oss/peer/peer_frame.h"
 #include "target.h"
 #include "trainfs/protocol/bulk.h"
@@ -21,6 +22,7 @@ std::vector<std::string> fuzz::seeds() {
   const std::vector<uint64_t> sums{1, 2}, list{'o', 0, 2};
   const std::vector<std::byte> data(10);
   const ObjectId object{InodeId{5}, 1, 0, 2};
+  const CursorWords cursor = wordsOf({.ost = 3, .epoch = 7, .share = {1, 2}, .upTo = object});
   return {asText(encodePeerRequest(1, {.op = PeerOp::kWrite,
                                        .hops = 1,
                                        .object = object,
@@ -31,10 +33,12 @@ std::vector<std::string> fuzz::seeds() {
           asText(encodePeerRequest(2, {.op = PeerOp::kList, .words = list})),
           asText(encodePeerRequest(3, {.op = PeerOp::kFinish, .object = object, .mtime = {7, 8}})),
           asText(encodePeerRequest(5, {.op = PeerOp::kClone, .object = object, .words = sums})),
+          asText(encodePeerRequest(6, {.op = PeerOp::kStoreCursor, .epoch = 7, .words = cursor})),
           asText(encodePeerReply(4, {.flags = kPeerExists, .sizeBytes = 9, .words = sums}))};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  (void)decodeCursor(0, {reinterpret_cast<const char*>(data), size});
   PeerHeader header;
   if (size < sizeof header) return 0;
   std::memcpy(&header, data, sizeof header);
@@ -59,6 +63,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (request.op == PeerOp::kWrite)
     require(blockPieces(request.offsetBytes, payload.size()) == words.size());
   if (request.op == PeerOp::kClone) require(words.size() == 2);
+  if (concernsCursor(request.op)) {
+    const auto cursor = cursorOfWords(request.words.first(kCursorWords));
+    require(cursor && decodeCursor(header.id, encodeCursor(header.id, *cursor)) == cursor);
+  }
   require(std::memcmp(encodePeerRequest(header.id, request).data(), &header, sizeof header) == 0);
   return 0;
 }

@@ -79,10 +79,12 @@ Task<PeerReply> Head::applyOnAll(PeerRequest request) {
   co_return reply;
 }
 
-Task<Result<ChainMarks::Page>> Head::list(size_t position, Mark mark, ObjectId after) {
+Task<Result<ChainMarks::Page>> Head::list(size_t position, Mark mark, ObjectId after,
+                                          uint32_t afterEpoch) {
   const std::array<uint64_t, 3> words{static_cast<uint64_t>(mark), member_.share.number,
                                       member_.share.count};
-  const PeerRequest request{.op = PeerOp::kList, .object = after, .words = words};
+  const PeerRequest request{
+      .op = PeerOp::kList, .object = after, .offsetBytes = afterEpoch, .words = words};
   const auto reply = co_await ask(position, request);
   if (reply.error != 0) co_return Errno(reply.error);
   ChainMarks::Page page;

@@ -98,7 +98,8 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<PeerReply> applyOnAll(PeerRequest request);
   Task<PeerReply> ask(size_t position, PeerRequest request);
   Task<std::vector<PeerReply>> askFirst(size_t members, PeerRequest request);
-  Task<Result<ChainMarks::Page>> list(size_t position, Mark mark, ObjectId after);
+  Task<Result<ChainMarks::Page>> list(size_t position, Mark mark, ObjectId after,
+                                      uint32_t afterEpoch = 0);
 
   // -- head_settle.cc --
   Open& track(const ObjectId& object);
@@ -142,12 +143,17 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<Status> activate();
 
   // -- head_resync.cc --
+  struct Pass;
+  struct Batch;
   Task<> resync(std::vector<ObjectId> open);
-  Task<Status> resyncPass(const std::vector<ObjectId>& open, uint64_t& stuck);
-  Task<Result<ChainMarks::Page>> listOwed(ObjectId after);
-  Task<> resyncAll(const std::vector<ObjectId>& objects, uint64_t& stuck);
-  Task<> resyncOne(ObjectId object, uint64_t& stuck, Permits& parallel);
-  Task<uint64_t> countOwed();
+  Task<Status> resyncMember(size_t position, uint64_t& stuck);
+  Task<> findCursor(Pass& pass);
+  Task<> storeCursor(Pass& pass, ObjectId upTo);
+  Task<Status> resyncChanged(Pass& pass);
+  Task<Result<ChainMarks::Page>> listOwed(const Pass& pass, ObjectId after, uint32_t afterEpoch);
+  Task<> resyncAll(const std::vector<ObjectId>& objects, Pass& pass);
+  Task<> resyncOne(Batch& batch, size_t index, Pass& pass);
+  Task<uint64_t> countOwed(const Pass& pass);
   bool hasNewMember() const;
 
   Member& member_;

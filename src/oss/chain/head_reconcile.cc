@@ -161,10 +161,13 @@ Task<Result<uint64_t>> Head::reconcileWindow(Copy& copy, uint64_t first, bool& t
 
 Task<Status> Head::copyBlocks(Copy& copy, BlockRange blocks, bool& targetIsBroken) {
   const auto order = co_await lock(copy.object, Mode::kRead, blocks);
+  Permits& ofTarget = member_.shareOf(epoch_->path[copy.position]).copyBuffers;
+  co_await ofTarget.acquire();
   co_await member_.copyBuffers.acquire();
   std::vector<std::byte> memory((blocks.end - blocks.first) * kBlockBytes);
   const Status status = co_await copyLocked(copy, blocks, memory, targetIsBroken);
   member_.copyBuffers.release();
+  ofTarget.release();
   co_return status;
 }
 

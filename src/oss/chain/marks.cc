@@ -3,6 +3,8 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <future>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -37,6 +39,30 @@ std::string servedKey(ChainId chain, uint64_t ostVerifier, uint64_t chainVerifie
   return markKey(Mark::kServed, chain) + Writer().put(ostVerifier).put(chainVerifier).take();
 }
 
+std::string cursorKey(const ChainRow& row, const ResyncCursor& cursor) {
+  return markKey(Mark::kCursor, row.id) + encodeCursor(row.verifier, cursor);
+}
+
+std::optional<ResyncCursor> cursorOfKey(const ChainRow& row, std::string_view key) {
+  return decodeCursor(row.verifier, key.substr(markKey(Mark::kCursor, row.id).size()));
+}
+
+// Each member has at most two cursors for each worker of each possible number of workers.
+Result<std::vector<std::string>> cursorKeys(ObjectIndex::Reader& reader, ChainId chain) {
+  const std::string prefix = markKey(Mark::kCursor, chain);
+  return reader.keys(prefix, prefix, 2 * kChainMembersMax * kOstPortsMax * kOstPortsMax);
+}
+
+// An owed mark without an epoch is older than all cursors.
+Result<bool> isOwedAfter(ObjectIndex::Reader& reader, const std::string& key, uint32_t epoch) {
+  const auto value = reader.get(key);
+  if (!value) return value.error();
+  uint32_t owedIn = 0;
+  if (value->size() != sizeof owedIn) return !value->empty();
+  std::memcpy(&owedIn, value->data(), sizeof owedIn);
+  return owedIn > epoch;
+}
+
 ObjectId objectOfMark(const std::string& key) {
   std::array<uint8_t, kObjectIdBytes> id{};
   std::memcpy(id.data(), key.data() + kMarkKeyBytes - kObjectIdBytes, id.size());
@@ -52,7 +78,7 @@ Result<bool> ChainMarks::has(Mark mark, ChainId chain, const ObjectId& object) {
 }
 
 Result<ChainMarks::Page> ChainMarks::list(Mark mark, ChainId chain, const ObjectId& after,
-                                          WorkerShare share) {
+                                          WorkerShare share, uint32_t afterEpoch) {
   const auto keys =
       reader_.keys(markKey(mark, chain), markKey(mark, chain, after) + '\0', kPageKeys);
   if (!keys) return keys.error();
@@ -60,7 +86,11 @@ Result<ChainMarks::Page> ChainMarks::list(Mark mark, ChainId chain, const Object
   for (const auto& key : *keys) {
     if (key.size() != kMarkKeyBytes) return Errno(EIO);
     const ObjectId object = objectOfMark(key);
-    if (workerOf(object, share.count) == share.number) page.objects.push_back(object);
+    if (workerOf(object, share.count) != share.number) continue;
+    const auto isListed =
+        afterEpoch == 0 ? Result<bool>(true) : isOwedAfter(reader_, key, afterEpoch);
+    if (!isListed) return isListed.error();
+    if (*isListed) page.objects.push_back(object);
   }
   if (keys->size() == kPageKeys) page.last = objectOfMark(keys->back());
   return page;
@@ -72,7 +102,7 @@ Result<std::vector<ChainId>> ChainMarks::chains(ObjectIndex::Reader& reader) {
     const auto keys = reader.keys(std::string(kMarkPrefix), chainKey(next), 1);
     if (!keys) return keys.error();
     if (keys->empty()) break;
-    if (keys->front().size() != kMarkKeyBytes) return Errno(EIO);
+    if (keys->front().size() < kMarkKeyBytes) return Errno(EIO);
     uint32_t chain = 0;
     for (const char byte : keys->front().substr(kMarkPrefix.size(), sizeof chain))
       chain = (chain << 8) | static_cast<uint8_t>(byte);
@@ -99,13 +129,76 @@ Task<Status> ChainMarks::open(ChainId chain, ObjectId object) {
   co_return co_await commit(std::move(change));
 }
 
-Task<Status> ChainMarks::settle(ChainId chain, ObjectId object, bool exists, bool owed,
+Task<Status> ChainMarks::settle(const ChainRow& row, ObjectId object, bool exists,
                                 std::chrono::milliseconds mayWait) {
+  const ChainId chain = row.id;
+  const auto cursors = cursorKeys(reader_, chain);
+  if (!cursors) co_return cursors.error();
   IndexChange change{.object = object, .mayWait = mayWait};
   change.eraseKeys.push_back(markKey(Mark::kOpen, chain, object));
   (exists ? change.addKeys : change.eraseKeys).push_back(markKey(Mark::kObject, chain, object));
-  if (owed) change.addKeys.push_back(markKey(Mark::kOwed, chain, object));
-  return commit(std::move(change));
+  if (row.allServe())
+    change.eraseKeys.insert(change.eraseKeys.end(), cursors->begin(), cursors->end());
+  else if (cursors->empty())
+    change.addKeys.push_back(markKey(Mark::kOwed, chain, object));
+  else
+    change.putKeys.emplace(markKey(Mark::kOwed, chain, object), Writer().put(row.epoch).take());
+  co_return co_await commit(std::move(change));
+}
+
+Task<Status> ChainMarks::storeCursor(const ChainRow& row, ResyncCursor cursor,
+                                     std::optional<ResyncCursor> kept) {
+  auto keys = cursorKeys(reader_, row.id);
+  if (!keys) co_return keys.error();
+  std::erase_if(*keys, [&](const std::string& key) {
+    const auto other = cursorOfKey(row, key);
+    if (!other || row.find(other->ost) == nullptr) return false;
+    return other == cursor || other == kept || other->ost != cursor.ost ||
+           other->share != cursor.share;
+  });
+  IndexChange change;
+  change.addKeys.push_back(cursorKey(row, cursor));
+  change.eraseKeys = std::move(*keys);
+  co_return co_await commit(std::move(change));
+}
+
+bool ChainMarks::hasCursor(const ChainRow& row, const ResyncCursor& cursor) {
+  return reader_.get(cursorKey(row, cursor)).ok();
+}
+
+std::vector<ResyncCursor> ChainMarks::cursors(const ChainRow& row) {
+  std::vector<ResyncCursor> found;
+  if (const auto keys = cursorKeys(reader_, row.id))
+    for (const auto& key : *keys)
+      if (const auto cursor = cursorOfKey(row, key)) found.push_back(*cursor);
+  return found;
+}
+
+Task<Status> ChainMarks::eraseCursors(ChainId chain) {
+  auto keys = cursorKeys(reader_, chain);
+  if (!keys) co_return keys.error();
+  if (keys->empty()) co_return Done{};
+  IndexChange change;
+  change.eraseKeys = std::move(*keys);
+  co_return co_await commit(std::move(change));
+}
+
+Status ChainMarks::eraseAllCursors(ObjectIndex& index) {
+  ObjectIndex::Reader reader(index);
+  const auto all = chains(reader);
+  if (!all) return all.error();
+  IndexChange change{.kind = IndexChange::Kind::kKeys};
+  for (const ChainId chain : *all) {
+    const auto keys = cursorKeys(reader, chain);
+    if (!keys) return keys.error();
+    change.eraseKeys.insert(change.eraseKeys.end(), keys->begin(), keys->end());
+  }
+  if (change.eraseKeys.empty()) return Done{};
+  const auto outcome = std::make_shared<std::promise<int>>();
+  auto committed = outcome->get_future();
+  index.change(std::move(change), [outcome](int error) { outcome->set_value(error); });
+  if (const int error = committed.get()) return Errno(error);
+  return Done{};
 }
 
 Task<Status> ChainMarks::noteServed(ChainId chain, uint64_t chainVerifier) {

@@ -8,8 +8,10 @@
 #include <span>
 #include <vector>
 
+#include "oss/chain/resync_cursor.h"
 #include "oss/loop/reactor.h"
 #include "oss/store/object_index.h"
+#include "trainfs/protocol/chain.h"
 #include "trainfs/result.h"
 #include "trainfs/types.h"
 
@@ -20,11 +22,7 @@ enum class Mark : uint8_t {
   kOpen = 'o',    // its replicas may differ
   kOwed = 'w',    // an absent member may lack its last change, or its removal
   kServed = 'v',  // of no object; see noteServed()
-};
-
-// One of several data workers. A list for it has only the objects that it owns.
-struct WorkerShare {
-  uint32_t number = 0, count = 1;
+  kCursor = 'r',  // of no object; see storeCursor()
 };
 
 class ChainMarks {
@@ -41,11 +39,13 @@ class ChainMarks {
     std::optional<ObjectId> last;   // the page covers everything up to here; none: to the end
   };
   // Looks at up to kPageKeys marks after `after`. ObjectId{} is before all objects.
-  Result<Page> list(Mark mark, ChainId chain, const ObjectId& after, WorkerShare share = {});
+  // With `afterEpoch`, it leaves out the owed marks that were set in that epoch or before.
+  Result<Page> list(Mark mark, ChainId chain, const ObjectId& after, WorkerShare share = {},
+                    uint32_t afterEpoch = 0);
 
   // All three are durable when they return. `mayWait`: see IndexChange.
   Task<Status> open(ChainId chain, ObjectId object);
-  Task<Status> settle(ChainId chain, ObjectId object, bool exists, bool owed,
+  Task<Status> settle(const ChainRow& row, ObjectId object, bool exists,
                       std::chrono::milliseconds mayWait);
   Task<Status> erase(Mark mark, ChainId chain, std::span<const ObjectId> objects);
 
@@ -55,6 +55,20 @@ class ChainMarks {
   bool hasServed(ChainId chain, uint64_t chainVerifier);
   // Whether another verifier of the chain was recorded.
   bool hasServedEarlier(ChainId chain, uint64_t chainVerifier);
+
+  // While the OST has a cursor of the chain, it records the epoch of each new owed mark. It erases
+  // all cursors before it omits or erases an owed mark. So it can list all objects that it has
+  // settled since the epoch of any cursor that it has.
+  //
+  // This replaces the cursors of the same member and worker, except for `kept`.
+  Task<Status> storeCursor(const ChainRow& row, ResyncCursor cursor,
+                           std::optional<ResyncCursor> kept);
+  bool hasCursor(const ChainRow& row, const ResyncCursor& cursor);
+  // Those with the row's verifier. None if the index is unreadable.
+  std::vector<ResyncCursor> cursors(const ChainRow& row);
+  Task<Status> eraseCursors(ChainId chain);
+  // Of all chains. It blocks, so it must not run on a data worker.
+  static Status eraseAllCursors(ObjectIndex& index);
 
   // The chains with marks of any kind.
   static Result<std::vector<ChainId>> chains(ObjectIndex::Reader& reader);

@@ -15,7 +15,8 @@ namespace trainfs::oss {
 
 namespace {
 
-constexpr uint32_t kSettlingMax = 128, kResyncingMax = 16, kCopyBuffersMax = 8;
+constexpr uint32_t kSettlingMax = 128, kResyncingMax = 48, kCopyBuffersMax = 24;
+constexpr uint32_t kResyncingPerTargetMax = 16, kCopyBuffersPerTargetMax = 8;
 // Objects settle in groups, whose marks should share a commit.
 constexpr std::chrono::milliseconds kSettleCommitWait{20};
 // A peer that refuses connections for this long is reported.
@@ -75,6 +76,9 @@ Member::Member(MemberContext context)
       settling(reactor, kSettlingMax),
       resyncing(reactor, kResyncingMax),
       copyBuffers(reactor, kCopyBuffersMax) {}
+
+Member::TargetShare::TargetShare(Reactor& reactor)
+    : resyncing(reactor, kResyncingPerTargetMax), copyBuffers(reactor, kCopyBuffersPerTargetMax) {}
 
 Task<> Member::counted(Task<> task) {
   ++tasks_;
@@ -202,7 +206,21 @@ Task<> Member::noteServing(ChainEpochPtr epoch) {
   if (!epoch->ended) (void)co_await marks.noteServed(epoch->row.id, epoch->row.verifier);
 }
 
+// A resync can do without a cursor, so no member resigns if it cannot store one.
+Task<PeerReply> Member::applyCursor(ChainEpoch& epoch, const PeerRequest& request) {
+  const auto cursor = cursorOfWords(request.words.first(kCursorWords));
+  if (!cursor || epoch.row.allServe()) co_return PeerReply{.error = EIO};
+  if (request.op == PeerOp::kHasCursor)
+    co_return PeerReply{.flags = presenceFlags(marks.hasCursor(epoch.row, *cursor))};
+  const LocalChange running(epoch);
+  if (epoch.ended) co_return PeerReply{.error = ESTALE};
+  const auto kept = cursorOfWords(request.words.subspan(kCursorWords));
+  const Status status = co_await marks.storeCursor(epoch.row, *cursor, kept);
+  co_return PeerReply{.error = status ? 0 : EIO};
+}
+
 Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request) {
+  if (concernsCursor(request.op)) co_return co_await applyCursor(epoch, request);
   PeerReply reply;
   Status status = Done{};
   if (mayRepeat(request.op)) {
@@ -320,8 +338,7 @@ Task<Status> Member::settle(ChainEpoch& epoch, ObjectId object, std::chrono::mil
   const auto figures = co_await store.stat(object);
   if (!figures) co_return figures.error();
   if (auto status = co_await store.setProven(object); !status) co_return status;
-  co_return co_await marks.settle(epoch.row.id, object, figures->exists, !epoch.row.allServe(),
-                                  mayWait);
+  co_return co_await marks.settle(epoch.row, object, figures->exists, mayWait);
 }
 
 Task<Status> Member::sync(ObjectId object, ObjectStore::Urgency urgency, PeerReply& reply) {
@@ -406,8 +423,8 @@ Task<Status> Member::fetch(ObjectId object, uint64_t block, PeerReply& reply) {
 Status Member::list(const PeerRequest& request, PeerReply& reply) {
   const WorkerShare asker{static_cast<uint32_t>(request.words[1]),
                           static_cast<uint32_t>(request.words[2])};
-  const auto page =
-      marks.list(static_cast<Mark>(request.words[0]), request.chain, request.object, asker);
+  const auto page = marks.list(static_cast<Mark>(request.words[0]), request.chain, request.object,
+                               asker, static_cast<uint32_t>(request.offsetBytes));
   if (!page) return page.error();
   for (const auto& object : page->objects) appendObjectWords(reply.words, object);
   if (page->last) appendObjectWords(reply.words, *page->last);

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 
 #include "oss/chain/marks.h"
@@ -25,6 +26,8 @@ struct ChainLimits {
   std::chrono::milliseconds witnessWait{10000};  // of unproven blocks for absent members
   std::chrono::minutes tieWait{10};  // of blocks on which two members disagree, for a third
   size_t openObjects = 16384;        // per OST and worker; then new writes wait
+  uint32_t resyncingPerChain = 16;   // objects at once, on each worker
+  std::chrono::milliseconds cursorEvery{1000};  // a resync stores how far it has come
 };
 
 // All references outlive the Member.
@@ -103,6 +106,13 @@ class Member : public MemberContext {
   // Shared by the chains that this OST heads.
   size_t openObjects = 0;
   Permits settling, resyncing, copyBuffers;
+  // The part of these permits that copies to one OST may hold, so that a slow OST leaves enough for
+  // the others. Acquire it first.
+  struct TargetShare {
+    explicit TargetShare(Reactor& reactor);
+    Permits resyncing, copyBuffers;
+  };
+  TargetShare& shareOf(uint32_t ost) { return targets_.try_emplace(ost, reactor).first->second; }
 
  private:
   using Instant = std::chrono::steady_clock::time_point;
@@ -126,9 +136,11 @@ class Member : public MemberContext {
   Task<Status> digest(ObjectId object, PeerReply& reply);
   Task<Status> fetch(ObjectId object, uint64_t block, PeerReply& reply);
   Status list(const PeerRequest& request, PeerReply& reply);
+  Task<PeerReply> applyCursor(ChainEpoch& epoch, const PeerRequest& request);
   Task<PeerReply> callOnce(ChainEpoch& epoch, size_t position, PeerRequest& request);
   Task<Result<Restored>> restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block);
 
+  std::map<uint32_t, TargetShare> targets_;  // by OST
   uint32_t tasks_ = 0;
   uint64_t roomBytes_ = 0, writtenSinceRoom_ = 0;
   uint64_t reserveGapBytes_ = 0;  // between the two reserves

@@ -29,14 +29,21 @@ enum class PeerOp : uint8_t {
   kDigest = 10,     // syncs; the reply's `value` is a checksum of the size and all checksums
   kChecksums = 11,  // of lengthBytes blocks from block offsetBytes; `value`: the next used block
   kFetch = 12,      // the verified data of block offsetBytes
-  kList = 13,       // marks of kind words[0] after `object`, for worker words[1] of words[2]
+  kList = 13,       // marks of kind words[0] after `object`, for worker words[1] of words[2];
+                    // owed marks only of epochs after offsetBytes, unless that is 0
   kProbe = 14,      // the free space, and kPeerShares for offsetBytes, lengthBytes
   // A change, from feature level 9 on: ObjectStore::clone() at offsetBytes, of the source in
   // `words`. Reply: `sizeBytes` is the next offset; `value` is the digest, or 0 unless all agree.
   kClone = 15,
+  // From feature level 12 on. They may be repeated. `words` start with a ResyncCursor.
+  kHasCursor = 16,    // the reply has kPeerExists if the member has stored it
+  kStoreCursor = 17,  // further words are an earlier cursor that the member keeps
 };
+constexpr bool concernsCursor(PeerOp op) {
+  return op == PeerOp::kHasCursor || op == PeerOp::kStoreCursor;
+}
 constexpr bool mayRepeat(PeerOp op) {
-  return op >= PeerOp::kSync && op <= PeerOp::kProbe;
+  return (op >= PeerOp::kSync && op <= PeerOp::kProbe) || concernsCursor(op);
 }
 
 // In the replies to these, `value` is like `roomBytes`, but counts from spillReserveBytes().

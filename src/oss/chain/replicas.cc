@@ -253,12 +253,21 @@ Task<Result<Head::Comparison>> Replicas::compare(ChainId chain, ObjectId object)
 Task<> Replicas::cleanUp(ChainEpochPtr epoch, bool isFormer) {
   for (Backoff backoff(member_.reactor); !epoch->isQuiet() && !epoch->ended;)
     co_await backoff.wait();
+  while (!epoch->ended && !co_await eraseCursors(*epoch))
+    co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
   for (const Mark mark : {Mark::kOwed, Mark::kServed, Mark::kOpen, Mark::kObject}) {
     for (std::optional<ObjectId> after = ObjectId{}; after && !epoch->ended;)
       if (!co_await erasePage(*epoch, mark, after))
         co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
     if (!isFormer) break;
   }
+}
+
+// A cursor must not outlive the owed marks or the replicas that it relies on.
+Task<Status> Replicas::eraseCursors(ChainEpoch& epoch) {
+  const LocalChange running(epoch);
+  if (epoch.ended) co_return Errno(ESTALE);
+  co_return co_await member_.marks.eraseCursors(epoch.row.id);
 }
 
 Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after) {

@@ -114,6 +114,7 @@ class Replicas {
   std::invoke_result_t<Read> readAtHead(ChainId chain, ObjectId object, BlockRange blocks,
                                         FileRange range, Read read);
   Task<> cleanUp(ChainEpochPtr epoch, bool isFormer);
+  Task<Status> eraseCursors(ChainEpoch& epoch);
   Task<Status> erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after);
   Task<> destroyReplica(ObjectId object, Status& status, Permits& parallel);
 

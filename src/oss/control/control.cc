@@ -500,6 +500,7 @@ kj::Promise<void> Control::renew(Link& link, Registration& own) {
   warnIfUnprotected();
   osts_[own.number]->chainVersion = response.getChainVersion();
   osts_[own.number]->index->allowLog(response.getFeatureLevel() >= kLevelWriteBehind);
+  osts_[own.number]->chains.allowCursors(response.getFeatureLevel() >= kLevelScale);
   learnMdts(own.number, response.getMdts());
 }
 

@@ -41,6 +41,16 @@ bool isValidSource(const PeerHeader& header, std::span<const uint64_t> words) {
   return source != header.object && decodeObjectId(source.data()).inode.birthMdt() < kMdtsMax;
 }
 
+// A cursor is stored only in its own epoch.
+bool hasValidCursors(const PeerHeader& header, std::span<const uint64_t> words) {
+  if (words.size() < kCursorWords || header.hops != 0) return false;
+  const auto cursor = cursorOfWords(words.first(kCursorWords));
+  const auto kept = words.subspan(kCursorWords);
+  if (!cursor) return false;
+  if (header.op == PeerOp::kHasCursor) return kept.empty();
+  return cursor->epoch == header.epoch && (kept.empty() || cursorOfWords(kept));
+}
+
 bool hasValidFields(const PeerHeader& header, std::span<const uint64_t> words) {
   const uint64_t offset = header.offsetBytes, length = header.lengthBytes;
   if (offset > kFileBytesMax || length > kFileBytesMax - offset) return false;
@@ -50,6 +60,7 @@ bool hasValidFields(const PeerHeader& header, std::span<const uint64_t> words) {
   if (header.op == PeerOp::kWrite)
     return length > 0 && header.dataBytes == length && words.size() == blockPieces(offset, length);
   if (header.dataBytes != 0) return false;
+  if (concernsCursor(header.op)) return hasValidCursors(header, words);
   if (header.op == PeerOp::kPutCorrupt)
     return offset % kBlockBytes == 0 && length > 0 && length <= kBlockBytes && words.size() == 1;
   if (header.op == PeerOp::kClone)
@@ -98,7 +109,7 @@ std::string checkPeerHeader(const PeerHeader& header, bool isReply) {
   if (header.magic != kPeerMagic) return "not a peer frame: magic " + std::to_string(header.magic);
   if (header.isReply != (isReply ? 1 : 0))
     return isReply ? "unexpected request" : "unexpected reply";
-  if (header.op < PeerOp::kWrite || header.op > PeerOp::kClone)
+  if (header.op < PeerOp::kWrite || header.op > PeerOp::kStoreCursor)
     return "unknown operation " + std::to_string(static_cast<int>(header.op));
   if (header.flags >= 2 * kPeerLost) return "unknown flags " + std::to_string(header.flags);
   if (header.hops >= kChainMembersMax || header.wordCount > kPeerWordsMax ||

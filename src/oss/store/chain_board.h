@@ -65,6 +65,8 @@ using ChainEpochPtr = std::shared_ptr<ChainEpoch>;
 // Since the server started.
 struct ChainStatistics {
   std::atomic<uint64_t> resyncSentBytes{0}, resyncReceivedBytes{0}, resyncObjects{0};
+  std::atomic<uint64_t> resyncsContinued{0};  // passes of a worker that began at a stored cursor
+  std::atomic<uint64_t> resyncRevisits{0};    // objects that had changed behind such a cursor
   std::atomic<uint64_t> repairedBlocks{0}, unrepairedBlocks{0}, mismatches{0}, resignations{0};
   std::atomic<int64_t> openObjects{0};  // now, in the chains that this OST heads
 };
@@ -101,6 +103,9 @@ class ChainBoard {
   void lendUntil(Instant end);
   Instant loansUntil() const;
 
+  // From kLevelScale on, a resync stores how far it has come.
+  void allowCursors(bool allowed) { allowsCursors_ = allowed; }
+  bool allowsCursors() const { return allowsCursors_; }
   void setRebuildRate(uint64_t bytesPerSecond) { rebuildBytesPerSecond_ = bytesPerSecond; }
   // Accounts for resync traffic, and returns how long its sender must pause.
   std::chrono::microseconds pace(uint64_t bytes);
@@ -121,7 +126,7 @@ class ChainBoard {
   Entry* entryOf(const ChainEpoch& epoch);
 
   std::atomic<uint64_t> version_{0};
-  std::atomic<bool> diskFailed_{false};
+  std::atomic<bool> diskFailed_{false}, allowsCursors_{false};
   std::atomic<uint64_t> rebuildBytesPerSecond_{kRebuildRateDefault * kMiB};
   mutable std::mutex mutex_;  // guards what follows
   std::map<ChainId, Entry> chains_;

@@ -402,6 +402,10 @@ int ObjectIndex::applyKeys(MDB_txn* transaction, const IndexChange& change) {
     int code = mdb_put(transaction, table_, &key, &value, MDB_NOOVERWRITE);
     if (code != MDB_SUCCESS && code != MDB_KEYEXIST) return code;
   }
+  for (auto& [put, bytes] : change.putKeys) {
+    MDB_val key = valueOf(put), value = valueOf(bytes);
+    if (int code = mdb_put(transaction, table_, &key, &value, 0); code != MDB_SUCCESS) return code;
+  }
   for (auto& erased : change.eraseKeys) {
     MDB_val key = valueOf(erased);
     int code = mdb_del(transaction, table_, &key, nullptr);

@@ -25,7 +25,7 @@ struct IndexChange {
     kMarkDirty,  // the record, if there is one, says that the sums of `record.changed` are in doubt
     kClean,      // `record` replaces the old one
     kRemove,     // nothing is left
-    kKeys,       // only `addKeys` and `eraseKeys`, which are marks of chains (oss/chain/marks.h)
+    kKeys,       // only the three kinds of keys, which are marks of chains (oss/chain/marks.h)
     // Of no object:
     kDisown,       // the next server takes another verifier
     kOrderlyStop,  // nothing is dirty
@@ -41,8 +41,9 @@ struct IndexChange {
   uint64_t dropFirst = 0, dropEnd = 0;
   std::map<uint64_t, std::vector<uint64_t>> chunks;
   std::vector<std::string> addKeys, eraseKeys;
-  bool mayBeLogged = false;              // it is a kKeys without `eraseKeys`
-  std::chrono::milliseconds mayWait{0};  // for other changes that can share its commit
+  std::map<std::string, std::string> putKeys;  // with values, which replace the stored ones
+  bool mayBeLogged = false;                    // it is a kKeys with only `addKeys`
+  std::chrono::milliseconds mayWait{0};        // for other changes that can share its commit
 
   bool isOfNoObject() const {
     return kind == Kind::kDisown || kind == Kind::kOrderlyStop || kind == Kind::kStart;
