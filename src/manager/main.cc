@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -30,7 +31,7 @@ constexpr size_t kManagerNameBytesMax = 128;
 
 struct Config {
   std::string source, name, metricsListen, key, backupPolicy;
-  uint32_t movers = 4;
+  std::optional<uint32_t> movers;
   MonitorConfig monitor;
 };
 
@@ -48,7 +49,8 @@ void declare(ProgramOptions& options, Config& config) {
               checkManagerName);
   options.add("key", config.key,
               "file with an admin key (default: /etc/trainfs/FSNAME.admin.key or FSNAME.key)");
-  options.add("movers", config.movers, "number of files that are moved at the same time", 1,
+  options.add("movers", config.movers,
+              "number of files that are moved at the same time (default: 4 for each OST)", 1,
               kMoversMax);
   options.add("metrics-listen", config.metricsListen,
               "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",

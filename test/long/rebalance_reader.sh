@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures how fast a reader is while a rebalance runs at the default move-rate, relative to its speed before and after.
+# Measures how fast a reader is while a rebalance runs at move-rate=100M, relative to its speed before and after.
 #   sudo test/long/rebalance_reader.sh [OST_MIB]
 # Four OSTs of OST_MIB (default: 768) on tmpfs are filled to 80%, and two empty ones are added. That needs about 3.5 times
 # OST_MIB of memory. The reader uses O_DIRECT over the network path, and reads the files that are being moved.
@@ -15,6 +15,7 @@ small_osts "$mib" 0 1 2 3 4 5
 after_stop+=("rm -rf --one-file-system $WORK")
 mount_options=noatime,nolocal_reads
 start_cluster --manager 4
+"$tfs" set_param move-rate=100M "$mnt" >/dev/null
 write_files "$mnt/data" $(((mib * 8 / 10 - 16) * 4 / 8)) 8192
 sync "$mnt"/data/*
 minicluster add >/dev/null

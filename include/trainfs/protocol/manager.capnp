@@ -15,7 +15,8 @@ interface ManagerService {
   # sending of the request, and ends at once when this capability is dropped. Below feature level 5 no manager is active.
   # activities, rebalance: the active manager's progress, which MDT0 stores in memory.
 
-  status @1 () -> (status :ManagerStatus);
+  status @1 (chains :List(UInt32)) -> (status :ManagerStatus, moving :List(UInt32), listsMoving :Bool);
+  # moving: those of `chains` that have a leaving member. listsMoving: false from an MDS that ignores `chains`.
 
   startRebalance @2 (pool :Text, thresholdPercent :UInt8, automatic :Bool) -> (error :UInt16, message :Text, job :RebalanceJob);
   # Stores a job. If the same job is running, that one is returned. thresholdPercent 0: the parameter `rebalance-threshold`.

@@ -115,6 +115,8 @@ class Move {
     if (!update([&](auto answer) { beginMove(client_.mds(), start, std::move(answer)); }))
       return moveFailure(state_.error, state_.message);
     if (request_.dryRun) return {.layout = state_.target};
+    if (request_.mayCopy && !request_.mayCopy(state_.target, state_.source.attributes.sizeBytes))
+      return moveFailure(EINTR);
     const MovePace pace = [this](uint64_t bytes, bool urgent) {
       return (urgent || !isCancelled()) && pace_(bytes, urgent);
     };

@@ -70,7 +70,7 @@ ActiveTerm::~ActiveTerm() {
 }
 
 void ActiveTerm::configure(const ClusterConfig& config) {
-  movers_.setRate(std::max<uint64_t>(config.valueOf(kMoveRate, kMoveRateDefault), 1) * kMiB);
+  movers_.setRate(config.valueOf(kMoveRate, 0) * kMiB);
   // Schedules record their status often, and a policy that is woken scans all files again.
   auto settings = config;
   settings.version = 0;

@@ -17,7 +17,7 @@ class LeaseLoop {
  public:
   struct Options {
     std::string name;
-    uint32_t movers = 1;
+    std::optional<uint32_t> movers;  // see Movers::Options
     std::function<std::vector<std::unique_ptr<Policy>>()> makePolicies;
     std::function<void(const std::string&)> onRole;  // gets a line for the service manager
   };

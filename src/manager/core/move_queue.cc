@@ -8,6 +8,7 @@ namespace trainfs::manager {
 namespace {
 
 constexpr Milliseconds kQueueWaitStep{200};
+constexpr size_t kPendingMovesMax = 2048;
 
 }  // namespace
 
@@ -23,15 +24,36 @@ MoveQueue::~MoveQueue() {
   movers_.cancel(*owner_);
 }
 
-bool MoveQueue::isFull() const {
-  return pending() >= 2 * size_t{movers_.count()};
+void MoveQueue::learnChains(const ClusterMap& map) {
+  ChainMembers chains;
+  for (const ChainRow& row : map.chains) chains[row.id.value] = row.path();
+  chains_ = std::make_shared<const ChainMembers>(std::move(chains));
 }
 
-bool MoveQueue::submit(client::MoveRequest request, Done done) {
+bool MoveQueue::isFull() const {
+  const auto movers = movers_.count();
+  return pending() >= (movers ? 2 * size_t{*movers} : kPendingMovesMax);
+}
+
+Offer MoveQueue::offer(const Layout& source, uint64_t sizeBytes) {
+  if (isFull()) return Offer::kWait;
+  if (movers_.count()) return Offer::kSubmit;
+  return backlog_.offer(readSharesOf(source, sizeBytes, *chains_));
+}
+
+bool MoveQueue::takesMore(uint32_t target) const {
+  return movers_.count() || backlog_.takesMore(target);
+}
+
+bool MoveQueue::submit(client::MoveRequest request, const Layout& source, uint64_t sizeBytes,
+                       Done done) {
   while (isFull() && !stop_.isRaised()) wait(kQueueWaitStep);
   if (stop_.isRaised()) return false;
-  callbacks_.emplace(++tickets_, std::move(done));
-  movers_.enqueue(owner_, tickets_, std::move(request));
+  const MoveLoad load{readSharesOf(source, sizeBytes, *chains_),
+                      writeSharesOf(request.target, sizeBytes, *chains_)};
+  backlog_.add(load);
+  pending_.emplace(++tickets_, Pending{load, std::move(done)});
+  movers_.enqueue({owner_, tickets_, std::move(request), load, chains_});
   return true;
 }
 
@@ -43,8 +65,9 @@ void MoveQueue::wait(Milliseconds timeout) {
     finished = movers_.takeFinished(*owner_, std::min(timeout, kQueueWaitStep));
   } while (finished.empty() && !stop_.isRaised() && Clock::now() < deadline);
   for (const auto& [ticket, result] : finished) {
-    const auto entry = callbacks_.extract(ticket);
-    if (entry.mapped()) entry.mapped()(result);
+    const auto entry = pending_.extract(ticket);
+    backlog_.remove(entry.mapped().load);
+    if (entry.mapped().done) entry.mapped().done(result);
   }
 }
 
@@ -53,14 +76,19 @@ bool MoveQueue::finish() {
   return !stop_.isRaised();
 }
 
+void MoveQueue::dropQueued() {
+  movers_.dropQueued(*owner_);
+}
+
 void MoveQueue::cancel() {
   movers_.cancel(*owner_);
   owner_ = std::make_shared<MoveOwner>(policy_);
-  callbacks_.clear();
+  pending_.clear();
+  backlog_ = {};
 }
 
 size_t MoveQueue::pending() const {
-  return callbacks_.size();
+  return pending_.size();
 }
 
 uint64_t MoveQueue::bytesInFlight() const {

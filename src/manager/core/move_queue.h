@@ -10,7 +10,9 @@
 #include <string>
 
 #include "client/move/mover.h"
+#include "manager/core/ost_limits.h"
 #include "manager/core/stop_signal.h"
+#include "trainfs/protocol/cluster_map.h"
 
 namespace trainfs::manager {
 
@@ -29,14 +31,20 @@ class MoveQueue {
   MoveQueue(const MoveQueue&) = delete;
   MoveQueue& operator=(const MoveQueue&) = delete;
 
-  // True while twice as many moves are pending as there are movers.
-  bool isFull() const;
+  // The limits of each OST apply to replicated files as far as this has told their members.
+  void learnChains(const ClusterMap& map);
+  // Whether to submit a file with this layout now.
+  Offer offer(const Layout& source, uint64_t sizeBytes);
+  // False while enough moves to this OST are pending.
+  bool takesMore(uint32_t target) const;
   // Blocks while the queue is full. Returns false, without calling `done`, if the manager stops.
-  bool submit(client::MoveRequest request, Done done);
+  bool submit(client::MoveRequest request, const Layout& source, uint64_t sizeBytes, Done done);
   // Waits until a move completes, for at most `timeout`.
   void wait(Milliseconds timeout);
   // Waits until all moves have completed. Returns false if the manager stops.
   bool finish();
+  // Cancels the moves that have not started.
+  void dropQueued();
   // Cancels all pending moves, and drops their callbacks without calling them.
   void cancel();
 
@@ -45,12 +53,21 @@ class MoveQueue {
   uint64_t bytesInFlight() const;
 
  private:
+  struct Pending {
+    MoveLoad load;
+    Done done;
+  };
+
+  bool isFull() const;
+
   Movers& movers_;
   const std::string policy_;
   const StopSignal& stop_;
   const std::function<void()> onWait_;
   std::shared_ptr<MoveOwner> owner_;
-  std::map<uint64_t, Done> callbacks_;  // of the pending moves, by ticket
+  std::shared_ptr<const ChainMembers> chains_ = std::make_shared<ChainMembers>();
+  std::map<uint64_t, Pending> pending_;  // by ticket
+  MoveBacklog backlog_;
   uint64_t tickets_ = 0;
 };
 

@@ -1,13 +1,14 @@
-// The threads that move files for all policies, under one rate limit. They share a client session,
-// which is open only while there is work. Policies use them through a MoveQueue. Thread-safe.
+// The threads that move files for all policies, within the limits of each OST. They share a client
+// session, which is open only while there is work. Policies use them through a MoveQueue.
+// Thread-safe.
 #pragma once
 
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <memory>
-#include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -16,7 +17,9 @@
 #include "client/move/mover.h"
 #include "manager/core/cluster.h"
 #include "manager/core/counters.h"
+#include "manager/core/ost_limits.h"
 #include "manager/core/stop_signal.h"
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::manager {
 
@@ -35,7 +38,7 @@ struct MoveOwner {
 class Movers {
  public:
   struct Options {
-    uint32_t count = 1;
+    std::optional<uint32_t> count;  // of all moves, in place of kMovesPerOst
     std::string clientName;
   };
 
@@ -45,40 +48,54 @@ class Movers {
   Movers(const Movers&) = delete;
   Movers& operator=(const Movers&) = delete;
 
-  uint32_t count() const { return options_.count; }
+  std::optional<uint32_t> count() const { return options_.count; }
+  // Of all moves together. 0: kMoveRateDefault for each OST instead.
   void setRate(uint64_t bytesPerSecond) { bytesPerSecond_ = bytesPerSecond; }
 
-  // The owner limits the number of its pending moves.
-  void enqueue(std::shared_ptr<MoveOwner> owner, uint64_t ticket, client::MoveRequest request);
-  // Waits for at least one, for at most `timeout`.
-  MoveOwner::Finished takeFinished(MoveOwner& owner, Milliseconds timeout);
-  void cancel(MoveOwner& owner);
-
- private:
   struct Task {
     std::shared_ptr<MoveOwner> owner;
     uint64_t ticket = 0;
     client::MoveRequest request;
+    MoveLoad load;
+    std::shared_ptr<const ChainMembers> chains;
+    uint32_t busyTargets = 0;  // how often the MDS has placed it on OSTs that stayed busy
   };
+  // The owner limits the number of its pending moves.
+  void enqueue(Task task);
+  // Waits for at least one, for at most `timeout`.
+  MoveOwner::Finished takeFinished(MoveOwner& owner, Milliseconds timeout);
+  // The moves that have not started finish with EINTR.
+  void dropQueued(MoveOwner& owner);
+  void cancel(MoveOwner& owner);
+
+ private:
   class Session;
 
   void work();
-  client::MoveResult move(const Task& task, Session& session);
+  std::optional<Task> takeTask() REQUIRES(mutex_);
+  void wakeAnother() REQUIRES(mutex_);
+  // Nothing: the task must be placed again.
+  std::optional<client::MoveResult> move(Task& task, Session& session);
+  bool isWanted(const Task& task) const { return !stop_.isRaised() && !task.owner->cancelled; }
+  bool awaitTargets(Task& task, const OstShares& targets);
   // Returns when the bytes may be sent.
-  Clock::time_point reserve(uint64_t bytes);
+  Clock::time_point reserve(const MoveLoad& load, uint64_t bytes);
 
   const Options options_;
   ServerDirectory& directory_;
   Counters& counters_;
-  std::atomic<uint64_t> bytesPerSecond_ = kMoveRateDefault * kMiB;
+  std::atomic<uint64_t> bytesPerSecond_ = 0;
   StopSignal stop_;
 
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable queued_, finished_;
-  std::deque<Task> tasks_;
-  std::shared_ptr<Session> session_;  // running moves hold further references
-  Clock::time_point reservedUntil_;
-  std::vector<std::thread> threads_;
+  std::list<Task> tasks_ GUARDED_BY(mutex_);
+  std::shared_ptr<Session> session_ GUARDED_BY(mutex_);  // running moves hold further references
+  OstCounts reading_ GUARDED_BY(mutex_), writing_ GUARDED_BY(mutex_);
+  OstPace readPace_ GUARDED_BY(mutex_), writePace_ GUARDED_BY(mutex_);
+  Clock::time_point reservedUntil_ GUARDED_BY(mutex_);
+  std::vector<std::thread> threads_ GUARDED_BY(mutex_);  // started when they are needed
+  size_t busyThreads_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace trainfs::manager

@@ -24,7 +24,8 @@ constexpr Milliseconds kDrainPoll{200}, kDrainStateAgeMax{10'000};
 
 using DrainActivities = std::map<uint32_t, Activity>;  // by OST
 
-// Counts what is on the draining OSTs, and tries once to move each file.
+// Counts what is on the draining OSTs, and tries once to move each file. It leaves files on a slow
+// OST to the next round if they would hold up the others.
 class DrainRound {
  public:
   DrainRound(PolicyContext& context, ClusterState state, DrainActivities& activities)
@@ -37,10 +38,16 @@ class DrainRound {
   bool run() {
     if (!count()) return true;
     if (isDrained()) return false;
+    context_.moves().learnChains(state_.map);
     for (FileScan scan(context_, state_.mdts); !scan.isComplete();) {
-      for (auto& file : scan.next(osts_)) {
-        if (!await([&] { return !context_.moves().isFull(); })) return true;
-        move(std::move(file), /*widen=*/false);
+      for (const auto& file : scan.next(osts_)) {
+        Offer offer = Offer::kWait;
+        const auto isDecided = [&] {
+          offer = context_.moves().offer(file.layout, file.sizeBytes);
+          return offer != Offer::kWait;
+        };
+        if (!await(isDecided)) return true;
+        if (offer == Offer::kSubmit) move(file, /*widen=*/false);
       }
       if (!isCurrent()) return true;
     }
@@ -97,7 +104,7 @@ class DrainRound {
     return true;
   }
 
-  void move(ScannedFile file, bool widen) {
+  void move(const ScannedFile& file, bool widen) {
     for (const auto& [ost, bytes] : bytesByOst(file)) {
       const OstAddress* address = findOst(state_.map, ost);
       if (address == nullptr || !address->active)
@@ -109,15 +116,15 @@ class DrainRound {
     if (widen)
       for (auto& component : request.target.components)
         if (!component.isOnMdt()) component.stripeCount = kStripeCountAll;
-    context_.moves().submit(std::move(request), [this, file = std::move(file),
-                                                 widen](const client::MoveResult& result) {
+    auto done = [this, file, widen](const client::MoveResult& result) {
       if (result.error == ENOSPC && !widen)
         tooLarge_.push_back(file);
       else if (result.error == 0 || result.error == ESTALE)
         noteMoved(file, result.error == 0);
       else
         noteStuck(file, result.message);
-    });
+    };
+    context_.moves().submit(std::move(request), file.layout, file.sizeBytes, std::move(done));
   }
 
   // Not `byUs`: the file was removed, or has got another layout.
@@ -153,9 +160,9 @@ class DrainRound {
   bool await(const std::function<bool()>& condition) {
     while (isCurrent()) {
       if (!tooLarge_.empty()) {
-        auto file = std::move(tooLarge_.front());
+        const auto file = std::move(tooLarge_.front());
         tooLarge_.pop_front();
-        move(std::move(file), /*widen=*/true);
+        move(file, /*widen=*/true);
       } else if (condition()) {
         return true;
       } else {

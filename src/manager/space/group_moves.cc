@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 #include <utility>
 #include <vector>
 
-#include "drain.capnp.h"
 #include "manager/space/file_scan.h"
 #include "trainfs/base/logging.h"
 
@@ -14,19 +14,13 @@ namespace {
 
 // Users write and delete meanwhile, which the balancer does not see.
 constexpr std::chrono::minutes kMeasurementAgeMax{10};
-constexpr size_t kMemberMovesMax = 4;  // at the same time
-constexpr Milliseconds kMemberPoll{250};
+constexpr Milliseconds kTargetPoll{200};
 
 uint64_t relocatedBytes(const MovePlan& plan) {
   uint64_t bytes = 0;
   for (size_t i = 0; i < plan.pieces.size(); ++i)
     if (plan.targets[i] != plan.pieces[i].ost) bytes += plan.pieces[i].bytes;
   return bytes;
-}
-
-const ChainRow* findChainRow(const ClusterMap& map, uint32_t chain) {
-  const auto found = std::ranges::lower_bound(map.chains, ChainId{chain}, {}, &ChainRow::id);
-  return found != map.chains.end() && found->id.value == chain ? &*found : nullptr;
 }
 
 }  // namespace
@@ -43,7 +37,7 @@ GroupMoves::GroupMoves(RunningJob& job, ClusterState state, const striping::Fill
 void GroupMoves::run() {
   do {
     offerChains();
-    offerFiles();
+    while (offerFiles()) job_.check();
   } while (balancer_.beginNextPass());
 }
 
@@ -57,13 +51,14 @@ void GroupMoves::offerChains() {
     for (FileScan scan(job_.context(), state_.mdts); !scan.isComplete(); job_.check())
       scan.next({}, &*chainBytes_);
   }
+  measureIfStale();
   job_.progress().message = "moving replicas";
   // The small chains come last, where they fill the gaps.
   std::vector<std::pair<uint32_t, uint64_t>> chains(chainBytes_->begin(), chainBytes_->end());
   std::ranges::sort(chains, std::greater(), &std::pair<uint32_t, uint64_t>::second);
+  MemberMoves moves(job_, state_, std::bind_front(&GroupMoves::memberMoveEnded, this));
   for (const auto& [chain, bytes] : chains) {
-    measureIfStale();
-    awaitMembers(kMemberMovesMax - 1);
+    job_.check();
     if (!balancer_.wantsMore()) break;
     const ChainRow* row = findChainRow(state_.map, chain);
     if (row == nullptr) continue;
@@ -72,63 +67,69 @@ void GroupMoves::offerChains() {
       const auto candidate = memberCandidate(*row, source, bytes, state_.map);
       const auto plan = candidate ? balancer_.consider(*candidate) : std::nullopt;
       if (!plan) continue;
-      moveMember(*row, *plan);
+      pendingBytes_ += bytes;
+      moves.add(*row, *plan);
       break;
     }
   }
-  awaitMembers(0);
+  moves.run();
 }
 
-void GroupMoves::moveMember(const ChainRow& row, const MovePlan& plan) {
-  auto& cluster = job_.context().cluster();
-  auto request =
-      cluster.service<rpc::DrainService>(cluster.mds(0).drainServiceRequest()).moveMemberRequest();
-  request.setChain(row.id.value);
-  request.setFrom(plan.pieces[0].ost);
-  request.setTo(plan.targets[0]);
-  const auto reply = cluster.call(request);
-  if (reply.getError() != 0) {
-    balancer_.undo(plan);
-    problem_ = "chain " + chainName(row.id) + ": " + reply.getMessage().cStr();
-    return;
+void GroupMoves::memberMoveEnded(const MovePlan& plan, MemberMoves::Outcome outcome,
+                                 const std::string& problem) {
+  pendingBytes_ -= plan.pieces[0].bytes;
+  if (outcome == MemberMoves::Outcome::kNotStarted) balancer_.undo(plan);
+  if (outcome == MemberMoves::Outcome::kMoved) {
+    job_.progress().bytesMoved += plan.pieces[0].bytes;
+    ++job_.progress().membersMoved;
   }
-  movingChains_[row.id.value] = plan.pieces[0].bytes;
-  pendingBytes_ += plan.pieces[0].bytes;
-}
-
-void GroupMoves::awaitMembers(size_t most) {
-  for (job_.check(); movingChains_.size() > most; job_.check()) {
-    job_.context().stop().sleep(kMemberPoll);
-    state_.map = fetchState(job_.context()).map;
-    std::erase_if(movingChains_, [&](const auto& moving) {
-      const ChainRow* row = findChainRow(state_.map, moving.first);
-      if (row != nullptr && std::ranges::any_of(row->members, &ChainMember::leaving)) return false;
-      pendingBytes_ -= moving.second;
-      job_.progress().bytesMoved += moving.second;
-      ++job_.progress().membersMoved;
-      return true;
-    });
-    noteProgress();
-  }
+  if (!problem.empty()) problem_ = problem;
+  noteProgress();
 }
 
 // ---- single copies ----
 
-void GroupMoves::offerFiles() {
+bool GroupMoves::offerFiles() {
   auto& moves = job_.context().moves();
+  const uint64_t movedBefore = job_.progress().filesMoved;
+  bool hasSkipped = false;
   for (FileScan scan(job_.context(), state_.mdts); !scan.isComplete() && wantsMore();) {
     job_.progress().message = "moving files";
     for (const auto& file : scan.next(balancer_.sources())) {
       measureIfStale();
-      job_.await([&] { return !moves.isFull(); });
+      Offer offer = Offer::kWait;
+      job_.await([&] {
+        offer = moves.offer(file.layout, file.sizeBytes);
+        return offer != Offer::kWait;
+      });
       if (!wantsMore()) break;
+      hasSkipped = hasSkipped || offer == Offer::kSkip;
+      if (offer == Offer::kSkip) continue;
       const auto candidate = fileCandidate(file, state_.map);
-      if (const auto plan = candidate ? balancer_.consider(*candidate) : std::nullopt)
-        moveFile(file, *plan);
+      if (const auto plan = candidate ? planFile(*candidate) : std::nullopt) moveFile(file, *plan);
     }
     job_.check();
   }
   job_.await([&] { return moves.pending() == 0; });
+  return hasSkipped && job_.progress().filesMoved != movedBefore;
+}
+
+// If the best target has enough moves pending, another one takes the file, or else it waits.
+std::optional<MovePlan> GroupMoves::planFile(const Candidate& candidate) {
+  auto& moves = job_.context().moves();
+  const auto takesMore = [&](uint32_t ost) { return moves.takesMore(ost); };
+  const Candidate elsewhere{candidate.pieces,
+                            [&](size_t piece, uint32_t ost, const std::vector<uint32_t>& targets) {
+                              return takesMore(ost) && candidate.allows(piece, ost, targets);
+                            }};
+  for (;; job_.check()) {
+    auto plan = balancer_.consider(candidate);
+    if (!plan || std::ranges::all_of(plan->targets, takesMore)) return plan;
+    balancer_.undo(*plan);
+    plan = balancer_.consider(elsewhere);
+    if (plan) return plan;
+    moves.wait(kTargetPoll);
+  }
 }
 
 void GroupMoves::moveFile(const ScannedFile& file, const MovePlan& plan) {
@@ -136,6 +137,7 @@ void GroupMoves::moveFile(const ScannedFile& file, const MovePlan& plan) {
   job_.context().moves().submit({.inode = file.inode,
                                  .target = plannedLayout(file, plan, state_.map.config),
                                  .ifGeneration = file.layout.generation},
+                                file.layout, file.sizeBytes,
                                 [this, inode = file.inode, plan](const client::MoveResult& result) {
                                   pendingBytes_ -= relocatedBytes(plan);
                                   job_.progress().bytesMoved += result.bytesCopied;
@@ -158,7 +160,6 @@ bool GroupMoves::wantsMore() {
 void GroupMoves::measureIfStale() {
   if (Clock::now() < measured_ + kMeasurementAgeMax) return;
   job_.await([&] { return job_.context().moves().pending() == 0; });
-  awaitMembers(0);
   const std::string message = job_.progress().message;
   state_ = job_.measure();
   job_.progress().message = message;

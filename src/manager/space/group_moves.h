@@ -9,6 +9,7 @@
 
 #include "manager/space/balancer.h"
 #include "manager/space/candidates.h"
+#include "manager/space/member_moves.h"
 #include "manager/space/running_job.h"
 
 namespace trainfs::manager {
@@ -25,10 +26,12 @@ class GroupMoves {
 
  private:
   void offerChains();
-  void offerFiles();
-  void moveMember(const ChainRow& row, const MovePlan& plan);
+  void memberMoveEnded(const MovePlan& plan, MemberMoves::Outcome outcome,
+                       const std::string& problem);
+  // Returns true if another scan may find files that this one has skipped.
+  bool offerFiles();
+  std::optional<MovePlan> planFile(const Candidate& candidate);
   void moveFile(const ScannedFile& file, const MovePlan& plan);
-  void awaitMembers(size_t most);
   // Waits for the pending moves before it says no, because some may fail.
   bool wantsMore();
   void measureIfStale();
@@ -43,7 +46,6 @@ class GroupMoves {
   uint64_t pendingBytes_ = 0;       // by which the pending moves will lower the imbalance
   Clock::time_point measured_ = Clock::now();
   std::optional<std::map<uint32_t, uint64_t>> chainBytes_;
-  std::map<uint32_t, uint64_t> movingChains_;  // with their part of pendingBytes_
   std::string problem_;
 };
 

@@ -11,6 +11,8 @@ namespace trainfs::manager {
 namespace {
 
 constexpr Milliseconds kJobPoll{200};
+// The whole state is large, and a rebuild can take hours.
+constexpr Milliseconds kRebuildPollFirst{1000}, kRebuildPollMax{16'000};
 // A busy file system always has some garbage, and some OST whose usage falls.
 constexpr int kGarbageWaitsMax = 10, kSpaceWaitsMax = 30;
 
@@ -74,12 +76,16 @@ void RunningJob::await(const std::function<bool()>& condition) {
   for (check(); !condition(); check()) context_.moves().wait(kJobPoll);
 }
 
+void RunningJob::pause(Milliseconds time) {
+  await([deadline = Clock::now() + time] { return Clock::now() >= deadline; });
+}
+
 ClusterState RunningJob::measure() {
   auto state = fetchState(context_);
-  while (std::ranges::any_of(state.map.chains, isCopyingReplicas)) {
+  for (auto delay = kRebuildPollFirst; std::ranges::any_of(state.map.chains, isCopyingReplicas);
+       delay = std::min(2 * delay, kRebuildPollMax)) {
     job_.message = "waiting until the replicas of chains have been copied";
-    check();
-    context_.stop().sleep(5 * kJobPoll);
+    pause(delay);
     state = fetchState(context_);
   }
   job_.message = "measuring the OSTs";

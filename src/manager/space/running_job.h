@@ -33,6 +33,8 @@ class RunningJob {
   void check();
   // Runs the callbacks of moves until the condition holds.
   void await(const std::function<bool()>& condition);
+  // Like await(), for a time.
+  void pause(Milliseconds time);
   // Waits until the OSTs' space reports show all moves so far. No file move may be pending.
   ClusterState measure();
   void end(RebalanceJob::State state, std::string message);

@@ -16,7 +16,7 @@ namespace trainfs::manager {
 namespace {
 
 constexpr int kTieringPassesPerHour = 12;
-constexpr Milliseconds kTieringPauseLeast{100};
+constexpr Milliseconds kTieringPauseLeast{100}, kTieringPoll{200};
 // Scans take at most a fifth of the time, however many files there are.
 constexpr int kPausesPerSurvey = 4;
 // Until the OSTs have destroyed the old objects and reported their space, a tier looks too full.
@@ -30,14 +30,16 @@ class TieringPolicy final : public Policy {
   const char* name() const override { return kTieringPolicy; }
 
   Milliseconds run(PolicyContext& context) override {
-    const uint64_t configVersion = context.configVersion();
+    configVersion_ = context.configVersion();
     Cluster& cluster = context.cluster();
     auto state = fetchState(cluster);
     if (std::ranges::none_of(state.space, &tiering::TierSpace::exists)) {
       context.report(std::vector<Activity>());
       return kUntilConfigChanges;
     }
-    const auto mdts = cluster.state().mdts;
+    const auto members = cluster.state();
+    const auto& mdts = members.mdts;
+    context.moves().learnChains(members.map);
     const auto began = Clock::now();
     if (activity_.state.empty()) report(context, "scanning");
     tiering::Survey survey;
@@ -52,7 +54,7 @@ class TieringPolicy final : public Policy {
     activity_.filesStuck = 0;
     activity_.problems.clear();
     const uint64_t movedBefore = activity_.filesMoved;
-    moveFiles(context, mdts, survey, configVersion);
+    moveFiles(context, mdts, survey);
     if (activity_.filesMoved != movedBefore) {
       spdlog::info("tiering: moved {} files", activity_.filesMoved - movedBefore);
       context.stop().sleep(kSpaceReportDelay);
@@ -60,6 +62,7 @@ class TieringPolicy final : public Policy {
     if (activity_.filesStuck > std::exchange(stuckLogged_, activity_.filesStuck))
       spdlog::warn("tiering: {} files were not moved; {}", activity_.filesStuck,
                    activity_.problems.front());
+    if (std::exchange(hasSkipped_, false) && activity_.filesMoved != movedBefore) return {};
     report(context, "idle");
     return std::max(
         {hour_ / kTieringPassesPerHour, surveyTime * kPausesPerSurvey, kTieringPauseLeast});
@@ -95,13 +98,16 @@ class TieringPolicy final : public Policy {
   }
 
   void moveFiles(PolicyContext& context, const std::vector<uint16_t>& mdts,
-                 const tiering::Survey& survey, uint64_t configVersion) {
+                 const tiering::Survey& survey) {
     const auto state = fetchState(context.cluster());
     tiering::Planner planner(state, survey);
     if (!planner.hasWork()) return;
     Clock::duration moving{};
     scan(context.cluster(), mdts, true, [&](rpc::TierFile::Reader file) {
-      if (context.configVersion() != configVersion || moving > 2 * kDemotionTime) return false;
+      if (context.configVersion() != configVersion_ || moving > 2 * kDemotionTime) {
+        context.moves().dropQueued();
+        return false;
+      }
       const auto facts = tiering::decodeFacts(file);
       const auto move = planner.decide(facts);
       if (!move || Clock::now() < closedUntil_[tiering::indexOf(move->to)]) return true;
@@ -116,11 +122,25 @@ class TieringPolicy final : public Policy {
       moving += Clock::now() - before;
       return goesOn;
     });
-    context.moves().finish();
+    while (context.moves().pending() != 0 && !context.stop().isRaised()) awaitMove(context);
+  }
+
+  // Queued moves were decided under the configuration and the free space of their time.
+  void awaitMove(PolicyContext& context) {
+    context.moves().wait(kTieringPoll);
+    if (std::exchange(hasSpilled_, false) || context.configVersion() != configVersion_)
+      context.moves().dropQueued();
   }
 
   bool submit(PolicyContext& context, const tiering::FileFacts& file, const Layout& layout,
               tiering::Move move, const std::string& pool) {
+    Offer offer = Offer::kWait;
+    while ((offer = context.moves().offer(layout, file.sizeBytes)) == Offer::kWait) {
+      if (context.stop().isRaised()) return false;
+      awaitMove(context);
+    }
+    hasSkipped_ = hasSkipped_ || offer == Offer::kSkip;
+    if (offer == Offer::kSkip) return true;
     if (move.reason == tiering::Reason::kEvicted) {
       ++activity_.filesLeft;
       activity_.bytesLeft += file.storedBytes;
@@ -129,6 +149,7 @@ class TieringPolicy final : public Policy {
     return context.moves().submit({.inode = file.inode,
                                    .target = tiering::layoutInPool(layout, pool),
                                    .ifGeneration = file.generation},
+                                  layout, file.sizeBytes,
                                   [this, &context, file, move, pool](const auto& result) {
                                     noteResult(file, move, pool, result);
                                     report(context, "moving");
@@ -158,8 +179,9 @@ class TieringPolicy final : public Policy {
     const auto spilled = [&](const Component& each) {
       return each.instantiated() && each.pool != pool;
     };
-    if (std::ranges::any_of(result.layout.components, spilled))
-      closedUntil_[tiering::indexOf(move.to)] = Clock::now() + hour_;
+    if (std::ranges::none_of(result.layout.components, spilled)) return;
+    closedUntil_[tiering::indexOf(move.to)] = Clock::now() + hour_;
+    hasSpilled_ = true;
   }
 
   void report(PolicyContext& context, const char* state) {
@@ -169,6 +191,9 @@ class TieringPolicy final : public Policy {
 
   Activity activity_{.policy = kTieringPolicy};
   uint64_t stuckLogged_ = 0;
+  uint64_t configVersion_ = 0;  // when the pass began
+  bool hasSkipped_ = false;     // files on busy OSTs, in this pass
+  bool hasSpilled_ = false;     // the queued moves may do so too
   Milliseconds hour_{kHeatHourDefault};
   tiering::PerTier<Clock::time_point> closedUntil_{};
 };

@@ -209,7 +209,8 @@ Rebalancing, draining and tiers (feature level 5):
   auto-rebalance=on|off  let trainfs-manager rebalance whenever it is needed (default: off)
   rebalance-threshold=N  how far an OST's fill may be from its pool's mean, in percentage points
                          (default: 10)
-  move-rate=RATE         limit of the data that trainfs-manager moves, per second (default: 100M)
+  move-rate=RATE         limit of the data that trainfs-manager moves, per second
+                         (default: 100M for each OST; a value that is set counts for all together)
   heat=on|off            let clients report which files they read (default: on if a pool has a tier)
   heat-hour-ms=N         milliseconds that count as an hour for heat, for tests (default: 3600000)
 

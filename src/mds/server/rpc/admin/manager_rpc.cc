@@ -1,10 +1,13 @@
 #include <kj/debug.h>
 
+#include <algorithm>
 #include <memory>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "manager.capnp.h"
+#include "mds/cluster/chains/table.h"
 #include "mds/cluster/map/cluster_map.h"
 #include "mds/maintenance/manager/inode_scan.h"
 #include "mds/maintenance/manager/manager_service.h"
@@ -45,7 +48,17 @@ class ManagerRpc final : public LeaderRpc<rpc::ManagerService> {
 
   kj::Promise<void> status(StatusContext context) override {
     requireMdt0();
-    encodeManagerStatus(manager_.status(), context.getResults().initStatus());
+    const auto asked = context.getParams().getChains();
+    KJ_REQUIRE(asked.size() <= chains::kChainsMax, "too many chains");
+    std::vector<uint32_t> moving;
+    for (const uint32_t id : asked)
+      if (const ChainRow* row = osts_.chain({id});
+          row != nullptr && std::ranges::any_of(row->members, &ChainMember::leaving))
+        moving.push_back(id);
+    auto results = context.getResults();
+    encodeManagerStatus(manager_.status(), results.initStatus());
+    results.setMoving(kj::arrayPtr(std::as_const(moving).data(), moving.size()));
+    results.setListsMoving(true);
     return kj::READY_NOW;
   }
 
