@@ -30,7 +30,7 @@ files_in_a_drain() {
   for index in 0 1 2 3; do
     mkdir "$mnt/$index"
     "$tfs" setstripe -c 1 -i $index "$mnt/$index"
-    write_files "$mnt/$index" 30 2048
+    write_files "$mnt/$index" 12 4096
   done
   three=$(most_moves 1 2 3)
   one=$(most_moves 0)
