@@ -324,6 +324,20 @@ struct SessionRequest {
   mapDigest @13 :UInt64;       # MapUpdate.digest of the last update that it applied, from any leader of this MDT; 0: none
   node @14 :Text;              # where the client is, by the names in Ost; at most 255 bytes each, may be empty
   rack @15 :Text;
+  wantsLifeline @16 :Bool;     # see SessionOpened.lifelineToken
+  lifeline @17 :Lifeline;      # opens no session, and the other fields are not set: this connection becomes a lifeline
+}
+
+const idleOpensMax :UInt32 = 1024;
+
+struct Lifeline {
+  # A second connection of a session, which carries nothing after this call. The client sets one of the two sockets to be
+  # reset when it is closed. If one connection is then reset and the other closed in order, the client's process has
+  # exited, and the MDS ends the session at once. The reply has only `error`.
+  session @0 :UInt64;
+  token @1 :UInt64;
+  resetsMain @2 :Bool;         # true: the session's own connection is the one that will be reset; false: this one
+  port @3 :UInt16;             # the client's port of this connection; with `resetsMain` the MDS must see the same
 }
 
 struct Reclaim {
@@ -367,6 +381,9 @@ struct SessionOpened {
   mapUpdate @10 :MapUpdate;
   # Replaces `map` if the client set `takesMapUpdates` and the server understands that. It is either whole or applies to the
   # map with the client's `mapDigest`; its `base` is 0.
+  mayIdle @11 :Bool;            # see Session.renew
+  lifelineToken @12 :UInt64;    # valid for one Lifeline while the session stays on this connection; 0: none
+  peerPort @13 :UInt16;         # with a token: the client's port as the server sees it
 }
 
 interface ClientCallback {
@@ -468,7 +485,12 @@ interface Session {
   # The same of `releasesMax` at most, answered at once. Of those that are `left` nothing was done, since it would wait: for the
   # log, if they are unlinked, or for a removal that is under way. They take a `release`.
 
-  renew @10 (policyVersion :UInt64) -> (valid :Bool, spreadMilliseconds :UInt32, policy :Data);
+  renew @10 (policyVersion :UInt64, idle :Bool, opens :List(OpenFile))
+      -> (valid :Bool, spreadMilliseconds :UInt32, policy :Data, mayIdle :Bool, idle :Bool, lostDelegations :Bool);
+  # idle, only after a reply with `mayIdle`: the client gives up its lease, and reports `opens` as it does for a recall. Until
+  # the reply to a renewal without `idle`, it trusts no cache and sends only reportHeat, reportActivity and `end`. It
+  # repeats the call every 24 to 30 lease durations. If the reply lacks `idle`, the client must renew as usual.
+  # lostDelegations: the MDS has revoked all delegations of the idle session. A client that resumes one assumes that.
   # spreadMilliseconds: after losing this connection, the client waits a random time up to this before each round of attempts to
   # reconnect. It grows with the number of sessions, so that they do not overwhelm the replicas during an election.
   end @11 (settled :Bool) -> ();
@@ -970,6 +992,7 @@ struct SessionStatus {
   silentSeconds @6 :UInt32;  # since its last renewal
   openFiles @7 :UInt32;      # that the client has reported
   key @8 :Text;              # its name; empty: the client has none, or has not resumed yet
+  idle @9 :Bool;             # see Session.renew
 }
 
 struct TargetStatus {

@@ -299,6 +299,7 @@ void ActivityMeter::send(activity::Report report) {
       [](const auto& response) { return activity::decodeReply(response.getReply()); },
       [this, shared, sentAt](Result<activity::Reply> reply) { replied(*shared, reply, sentAt); });
   call->waits = true;  // it takes no slot from a caller, and is not among the statistics
+  call->keepsIdle = true;
   mds_.call(std::move(call));
 }
 

@@ -130,6 +130,7 @@ void ReadHeat::send(std::shared_ptr<const Report> report, size_t begin) {
       MdsCallKind::kOther, std::move(ask), [](const auto& /*reply*/) { return Done{}; },
       [this, report, end, endOfMdt](Status taken) { send(report, taken ? end : endOfMdt); });
   call->mdt = mdt;
+  call->keepsIdle = true;
   mds_.call(std::move(call));
 }
 

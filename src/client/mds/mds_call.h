@@ -40,6 +40,7 @@ struct MdsCall {
   // It is sent also after it has failed, because of what it leaves at the server: until then
   // nobody would take that away.
   bool lingers = false;
+  bool keepsIdle = false;  // a report that an idle session sends without getting a lease
   // What waits or lingers may do so for long, and the MDS does not count it.
   bool needsSlot() const { return !waits && !lingers; }
   MdsSlots::Slot slot;

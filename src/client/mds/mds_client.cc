@@ -55,6 +55,9 @@ class KjMdsClient final : public MdsClient {
   void checkSession() override {
     thread_.post([](MdsSessions& sessions) { sessions.check(); });
   }
+  void wake() override {
+    thread_.post([](MdsSessions& sessions) { sessions.wake(); });
+  }
   void servers(Answer<std::vector<HostPort>> answer) override {
     thread_.post([answer = std::move(answer)](auto& sessions) { answer(sessions.servers()); });
   }

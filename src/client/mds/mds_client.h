@@ -211,6 +211,16 @@ class MdsEvents {
   virtual void trusted(uint16_t mdt, BootClock::time_point until) = 0;
   // That time has come without another answer.
   virtual void lapsed(uint16_t mdt) = 0;
+  // With MdsClientOptions::idles: the session has had no call for `unusedFor`, and is about to give
+  // up its lease. Returns the open files that the MDS may not know, or nothing to keep the lease.
+  virtual std::optional<std::vector<OpenFile>> beginIdle(uint16_t mdt,
+                                                         BootClock::duration unusedFor) {
+    return openFiles(mdt);
+  }
+  // What was cached before the session became idle may be stale. Comes before endIdle().
+  virtual void delegationsLost(uint16_t mdt) { lapsed(mdt); }
+  // The session has a lease again. If that takes long, lapsed() comes first.
+  virtual void endIdle(uint16_t mdt) {}
   // The MDT refuses the client's key. Its session is lost, and the next one will be fresh.
   virtual void denied(uint16_t mdt) {}
   // The outcome of a mutation is now final that a soft mount has failed after sending it.
@@ -251,6 +261,10 @@ struct MdsClientOptions {
   RecordFile* records = nullptr;
   std::string uuid = {};  // that the file system must have; empty: any
   bool allowsWriteBehind = false;  // see MdsClient::writesBehind(); not with `soft`
+  // Sessions renew half as often, and not at all while they are unused. Not with a kernel cache.
+  bool idles = false;
+  // The MDS ends the sessions as soon as this process exits: see Lifeline. Not with `records`.
+  bool hasLifeline = false;
 };
 
 // Why there is no session yet.
@@ -300,6 +314,8 @@ class MdsClient {
   virtual void noteDataSettled() {}
   // The session may be over: an OSS says so. Asks the MDS now instead of at the next renewal.
   virtual void checkSession() = 0;
+  // Gets a lease for each idle session. A call does that only for its own MDT.
+  virtual void wake() {}
   // Where MDT0 is served, as far as the client knows now. Asks nobody.
   virtual void servers(Answer<std::vector<HostPort>> answer) = 0;
   // The UUID of the file system; empty if its servers report none. Sends no request.

@@ -16,6 +16,9 @@ namespace {
 
 // A refusal can be brief while a new key or policy reaches the nodes.
 constexpr auto kDenialGrace = 3 * kj::SECONDS;
+// How long the first calls of a session wait for its lifeline.
+constexpr auto kLifelineWait = 1 * kj::SECONDS;
+constexpr int kLifelineAttempts = 4;
 
 [[noreturn]] void refuse(kj::String reason) {
   kj::throwFatalException(
@@ -69,8 +72,10 @@ kj::Promise<void> MdsSession::stayConnected() {
       link_.reportFailure(exception);
       delay = MdsServers::kRetryDelayMax;
     }
+    attaching_ = nullptr;
     link_.disconnect();
     lost = true;
+    co_await renewal_.pauseWhileIdle();
     co_await servers_.pause(delay);
   }
 }
@@ -108,6 +113,7 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     request.setNode(options_.node);
     request.setRack(options_.rack);
     request.setTakesMapUpdates(true);
+    request.setWantsLifeline(options_.hasLifeline);
     request.setMapDigest(maps_.digestFor(connection));
     auto opens = events_.openFiles(link_.mdt);
     encodeOpens(opens, request.initOpens(opens.size()), options_.grants.get());
@@ -174,16 +180,55 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
   auto failed = kj::defer([this] { link_.disconnect(); });
   if (options_.statistics != nullptr) ++options_.statistics->mdsConnections;
   maps_.start(connection, std::move(map));
+  if (link_.idle) {
+    leases_.clear();
+    events_.delegationsLost(link_.mdt);
+  }
   events_.sessionOpened(SessionId{link_.id}, epoch_, isUnannounced_, removed_);
   isUnannounced_ = false;
   removed_ = {};
   renewal_.extend(asked);
+  renewal_.endIdle();
+  renewal_.allowIdling(opened.getMayIdle());
+  if (options_.idles) probeWhileSilent(*connection.stream);
+  startLifeline(connection, opened, fresh);
   if (onFirst_) {
     onFirst_(std::nullopt);
     onFirst_ = nullptr;
   }
   failed.cancel();
   link_.wakeWaiters();
+}
+
+void MdsSession::startLifeline(Connection& connection, rpc::SessionOpened::Reader opened,
+                               bool fresh) {
+  const Lifeline::Offer offer{link_.id, opened.getLifelineToken(), opened.getPeerPort()};
+  link_.awaitsLifeline = fresh && offer.token != 0;
+  if (offer.token == 0) return;
+  auto attached = attachLifeline(kj::addRef(connection), offer, fresh).fork();
+  attaching_ = attached.addBranch()
+                   .exclusiveJoin(timer_.afterDelay(kLifelineWait))
+                   .then([this, rest = attached.addBranch()]() mutable {
+                     if (std::exchange(link_.awaitsLifeline, false)) link_.wakeWaiters();
+                     return kj::mv(rest);
+                   })
+                   .eagerlyEvaluate(nullptr);
+}
+
+// After a failover, other clients wait for the sessions that resume, so those go first. Without a
+// lifeline the session works as well, but it outlasts the process by its lease.
+kj::Promise<void> MdsSession::attachLifeline(kj::Own<Connection> connection, Lifeline::Offer offer,
+                                             bool fresh) {
+  if (!fresh) co_await servers_.pause(servers_.spread() * 8);
+  for (int attempt = 1; attempt <= kLifelineAttempts; ++attempt) {
+    try {
+      co_await Lifeline::attach(*connection, offer, servers_, timer_);
+      co_return;
+    } catch (const kj::Exception& exception) {
+      spdlog::debug("cannot open a second connection to the MDS: {}", words(exception));
+    }
+    co_await servers_.pause(renewal_.term() * attempt);
+  }
 }
 
 kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
@@ -218,7 +263,10 @@ kj::Promise<kj::Own<MdsConnection>> MdsSession::connected() {
 
 kj::Promise<void> MdsSession::end(bool settled) {
   if (calls_.hasMutations()) co_await calls_.afterMutations();
-  while (link_.id != 0 && !link_.isConnected()) co_await link_.nextChange();
+  while (link_.id != 0 && !link_.isConnected()) {
+    renewal_.wake();
+    co_await link_.nextChange();
+  }
   if (link_.id == 0) co_return;
   ended_ = true;
   auto request = link_.connection->session->endRequest();

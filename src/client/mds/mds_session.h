@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "client/mds/session/call_runner.h"
+#include "client/mds/session/lifeline.h"
 #include "client/mds/session/map_feed.h"
 
 namespace trainfs::client {
@@ -34,6 +35,7 @@ class MdsSession final {
   MdsServers& servers() { return servers_; }
   void submit(std::unique_ptr<MdsCall> call) { calls_.submit(std::move(call)); }
   void check() { renewal_.renewNow(); }
+  void wake() { renewal_.wake(); }
   // Waits until there is a session. Throws while the key is refused.
   kj::Promise<kj::Own<MdsConnection>> connected();
   // Ends the session at the server, once every mutation submitted before is answered.
@@ -50,6 +52,9 @@ class MdsSession final {
   void adopt(Connection& connection, rpc::SessionOpened::Reader opened, bool fresh,
              BootClock::time_point asked);
   kj::Promise<void> renewUntilLost(Connection& connection);
+  void startLifeline(Connection& connection, rpc::SessionOpened::Reader opened, bool fresh);
+  kj::Promise<void> attachLifeline(kj::Own<Connection> connection, Lifeline::Offer offer,
+                                   bool fresh);
 
   const MdsClientOptions& options_;
   MdsEvents& events_;
@@ -71,6 +76,7 @@ class MdsSession final {
   std::vector<InodeId> removed_;              // from the first reply of that session
   bool ended_ = false;
   bool endAccepted_ = false;  // the MDS has refused a renewal since end() was sent
+  kj::Promise<void> attaching_ = nullptr;  // the lifeline of the present connection
   kj::TaskSet tasks_{link_};
 };
 

@@ -175,6 +175,10 @@ void MdsSessions::check() {
   for (auto& [mdt, session] : sessions_) session->check();
 }
 
+void MdsSessions::wake() {
+  for (auto& [mdt, session] : sessions_) session->wake();
+}
+
 kj::Promise<void> MdsSessions::end(bool settled) {
   auto ends = kj::heapArrayBuilder<kj::Promise<void>>(sessions_.size());
   for (auto& [mdt, session] : sessions_) ends.add(session->end(settled));

@@ -19,6 +19,7 @@ class MdsSessions {
   void submit(std::unique_ptr<MdsCall> call) { of(call->mdt).submit(std::move(call)); }
   CallRunner& calls(uint16_t mdt) { return of(mdt).calls(); }
   void check();             // renew all now
+  void wake();              // all that are idle
   kj::Promise<void> end(bool settled);  // see MdsSession
   // Of MDT0: those that it has told of, then those of the mount.
   std::vector<HostPort> servers() const;

@@ -13,6 +13,9 @@ kj::Promise<void> CallRunner::afterMutations() {
 }
 
 kj::Promise<void> CallRunner::run(std::unique_ptr<MdsCall> call) {
+  const bool needsLease = !call->keepsIdle;
+  if (needsLease) renewal_.beginCall();
+  KJ_DEFER(if (needsLease) renewal_.endCall());
   mutations_ += call->mutation;
   try {
     // A recall waits for an urgent report, which a late change cannot undo.
@@ -63,6 +66,11 @@ kj::Promise<bool> CallRunner::getsSlot(MdsCall& call) {
   }
 }
 
+bool CallRunner::maySend(const MdsCall& call) const {
+  return link_.isConnected() && !link_.awaitsLifeline && (!link_.idle || call.keepsIdle) &&
+         (!unsettled_ || call.mutation);
+}
+
 // A call that the server cannot serve now is sent again after a delay. After a lost connection, it
 // is sent again when the session has been resumed.
 kj::Promise<void> CallRunner::attempts(MdsCall& call) {
@@ -75,7 +83,7 @@ kj::Promise<void> CallRunner::attempts(MdsCall& call) {
   KJ_DEFER(lingering_ -= lingering);
   KJ_DEFER(if (call.opens) creates_.erase(call.slot.number()));
   for (;;) {
-    while (!link_.isConnected() || (unsettled_ && !call.mutation)) {
+    while (!maySend(call)) {
       if (link_.denied) co_return call.fail(EACCES);
       if (!options_.soft || lingering || call.givenUp) {
         co_await link_.nextChange();

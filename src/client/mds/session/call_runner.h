@@ -41,6 +41,7 @@ class CallRunner {
   kj::Promise<void> run(std::unique_ptr<MdsCall> call);
   kj::Promise<bool> comesToItsTurn(MdsCall& call);
   kj::Promise<bool> getsSlot(MdsCall& call);
+  bool maySend(const MdsCall& call) const;
   kj::Promise<void> attempts(MdsCall& call);
   kj::Promise<bool> linkChangesBefore(kj::TimePoint deadline);
   kj::Promise<bool> backOff(MdsCall& call, kj::Duration delay);

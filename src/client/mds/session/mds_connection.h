@@ -16,6 +16,8 @@
 
 namespace trainfs::client {
 
+class Lifeline;
+
 struct MdsConnection : kj::Refcounted {
   explicit MdsConnection(kj::Own<kj::AsyncIoStream> connected)
       : stream(kj::mv(connected)), rpc(*stream), mds(rpc.bootstrap().castAs<rpc::Mds>()) {}
@@ -42,6 +44,7 @@ struct MdsConnection : kj::Refcounted {
   // A map update that overtook the reply to openSession. Its call waits for the fulfiller.
   kj::Own<rpc::MapUpdate::Reader> earlyUpdate;
   kj::Own<kj::PromiseFulfiller<void>> earlyUpdateTaken;
+  kj::Own<Lifeline> lifeline;  // may be null; refers to `stream`
 };
 
 }  // namespace trainfs::client

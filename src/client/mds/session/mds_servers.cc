@@ -156,6 +156,13 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::connectTo(HostPort server) {
   co_return kj::mv(connection);
 }
 
+kj::Promise<kj::Own<MdsConnection>> MdsServers::connectAgain(MdsConnection& first) {
+  auto stream = auth::isAuthenticated(*first.stream)
+                    ? dial(first.server)
+                    : connectByName(network_, timer_, first.server, kConnectTimeout);
+  co_return kj::refcounted<MdsConnection>(co_await stream);
+}
+
 // Learns which server this is and whether it leads. It can be repeated.
 kj::Promise<void> MdsServers::greet(MdsConnection& connection) {
   auto request = makeHelloRequest(connection.mds);

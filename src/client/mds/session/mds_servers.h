@@ -61,6 +61,8 @@ class MdsServers {
 
   // Throws if the server is unreachable. Sets `wrong` if it replies but is unusable.
   kj::Promise<kj::Own<MdsConnection>> contact(HostPort server);
+  // Another connection to the same server, without a greeting. It takes no reserved port.
+  kj::Promise<kj::Own<MdsConnection>> connectAgain(MdsConnection& first);
   // Tries the candidates in rounds, until `open` succeeds on the connection to a leader. Each round
   // without success goes to `onFailure`. `isMounting`: the mount has never had a session.
   using Open = std::function<kj::Promise<void>(MdsConnection&)>;

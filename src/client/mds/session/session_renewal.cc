@@ -5,8 +5,22 @@
 #include <algorithm>
 
 #include "client/mds/mds_wire.h"
+#include "trainfs/base/jitter.h"
 
 namespace trainfs::client {
+namespace {
+
+// After this time, plus more on a busy MDS, the callers that woke a session go on without caches.
+constexpr kj::Duration kWakeTimeout = 1 * kj::SECONDS;
+// An idle session finds a leader that hangs after this many lease durations. The next leader waits
+// for it that long: see SessionService.
+constexpr int kIdleTermsMin = 24, kIdleTermsMax = 30;
+
+BootClock::duration bootDurationOf(kj::Duration duration) {
+  return std::chrono::nanoseconds(duration / kj::NANOSECONDS);
+}
+
+}  // namespace
 
 void SessionRenewal::inherit(Recorded<MdsSessionRecord> record) {
   record_ = std::move(record);
@@ -24,9 +38,10 @@ void SessionRenewal::start(const MdsSessionRecord& session, kj::Duration term,
 }
 
 // The MDS started the lease when it received the request, or later. The client needs the last
-// quarter to invalidate the kernel's caches, which are in use until then.
+// quarter to invalidate the kernel's caches, which are in use until then. Without those, a margin for
+// the rates of the clocks is enough.
 void SessionRenewal::extend(BootClock::time_point sent) {
-  const auto until = sent + std::chrono::nanoseconds(term_ * 3 / 4 / kj::NANOSECONDS);
+  const auto until = sent + bootDurationOf(options_.idles ? term_ * 9 / 10 : term_ * 3 / 4);
   if (record_)
     record_->trustedUntilNanoseconds = std::chrono::nanoseconds(until.time_since_epoch()).count();
   events_.trusted(link_.mdt, until);
@@ -46,17 +61,18 @@ kj::Promise<void> SessionRenewal::lapseAt(BootClock::time_point until) {
 
 kj::Promise<void> SessionRenewal::renewUntilRefused(MdsConnection& connection) {
   for (;;) {
-    auto paf = kj::newPromiseAndFulfiller<void>();
-    renewNow_ = kj::mv(paf.fulfiller);
-    co_await timer_.afterDelay(term_ / 4)
-        .exclusiveJoin(kj::mv(paf.promise))
-        .exclusiveJoin(connection.rpc.onDisconnect().then([]() -> kj::Promise<void> {
-          return KJ_EXCEPTION(DISCONNECTED, "the connection was closed");
-        }));
+    if (!wantsLease_)
+      co_await pause(interval())
+          .exclusiveJoin(connection.rpc.onDisconnect().then([]() -> kj::Promise<void> {
+            return KJ_EXCEPTION(DISCONNECTED, "the connection was closed");
+          }));
     const auto sent = BootClock::now();
     using Renewed = capnp::Response<rpc::Session::RenewResults>;
     auto request = connection.session->renewRequest();
     if (options_.keyring) request.setPolicyVersion(options_.keyring->policyVersion());
+    if (!link_.idle) tryBeginIdle(request);
+    const bool asksIdle = staysIdle();
+    request.setIdle(asksIdle);
     auto renewed =
         co_await timer_.timeoutAfter(term_ / 2, request.send())
             .exclusiveJoin(servers_.whenReplaced(connection).then([]() -> kj::Promise<Renewed> {
@@ -66,9 +82,69 @@ kj::Promise<void> SessionRenewal::renewUntilRefused(MdsConnection& connection) {
             }));
     servers_.learnPolicy(connection, toString(renewed.getPolicy()));
     if (!renewed.getValid()) co_return;  // resuming will say what became of the session
-    extend(sent);
+    allowIdling(renewed.getMayIdle());
     servers_.setSpread(kj::min(renewed.getSpreadMilliseconds() * kj::MILLISECONDS, term_ / 8));
+    if (asksIdle) {
+      if (!renewed.getIdle()) wake();
+      continue;
+    }
+    if (link_.idle && renewed.getLostDelegations()) events_.delegationsLost(link_.mdt);
+    extend(sent);
+    endIdle();
   }
+}
+
+kj::Duration SessionRenewal::interval() const {
+  if (link_.idle) return randomDelay(term_ * kIdleTermsMin, term_ * kIdleTermsMax);
+  return options_.idles ? term_ / 2 : term_ / 4;
+}
+
+kj::Promise<void> SessionRenewal::pause(kj::Duration duration) {
+  auto paf = kj::newPromiseAndFulfiller<void>();
+  renewNow_ = kj::mv(paf.fulfiller);
+  return timer_.afterDelay(duration).exclusiveJoin(kj::mv(paf.promise));
+}
+
+// The lease ends here before the request leaves, because the MDS stops waiting when it arrives.
+void SessionRenewal::tryBeginIdle(Request& request) {
+  const auto unusedFor = term_ * 2 / 5;
+  if (!mayIdle_ || calls_ != 0 || timer_.now() - lastCall_ < unusedFor) return;
+  const auto opens = events_.beginIdle(link_.mdt, bootDurationOf(unusedFor));
+  if (!opens) return;
+  link_.idle = true;
+  cancelLapse();
+  events_.trusted(link_.mdt, BootClock::time_point());
+  encodeOpens(*opens, request.initOpens(opens->size()), options_.grants.get());
+}
+
+void SessionRenewal::beginCall() {
+  ++calls_;
+  wake();
+}
+
+void SessionRenewal::endCall() {
+  --calls_;
+  lastCall_ = timer_.now();
+}
+
+void SessionRenewal::wake() {
+  if (!staysIdle()) return;
+  wantsLease_ = true;
+  lapse_ = lapseAt(BootClock::now() + bootDurationOf(kWakeTimeout + servers_.spread() * 2));
+  renewNow();
+}
+
+void SessionRenewal::endIdle() {
+  if (!link_.idle) return;
+  link_.idle = wantsLease_ = false;
+  events_.endIdle(link_.mdt);
+  link_.wakeWaiters();
+}
+
+// The spread is at most an eighth of the lease duration.
+kj::Promise<void> SessionRenewal::pauseWhileIdle() {
+  if (!staysIdle()) return kj::READY_NOW;
+  return pause(randomDelay(servers_.spread() * 2, servers_.spread() * 16));
 }
 
 void SessionRenewal::renewNow() {

@@ -1,6 +1,6 @@
 // Renews the lease of one session, and tells the client until when it may trust its caches. It
-// keeps that time in the session's record, for a successor. Owned by an MdsSession, on the MDS
-// thread.
+// keeps that time in the session's record, for a successor. It gives up the lease of an unused
+// session, and gets it back on demand. Owned by an MdsSession, on the MDS thread.
 #pragma once
 
 #include <cstdint>
@@ -32,12 +32,33 @@ class SessionRenewal {
   kj::Promise<void> renewUntilRefused(MdsConnection& connection);
   void renewNow();
 
+  // ---- idle sessions: see Session.renew in mds.capnp ----
+
+  // Whether the present server supports them.
+  void allowIdling(bool isAllowed) { mayIdle_ = isAllowed && options_.idles; }
+  // Call these around a call that needs the lease.
+  void beginCall();
+  void endCall();
+  // Asks for a lease if the session is idle.
+  void wake();
+  // The client has learned that an idle session is awake. Call it after extend().
+  void endIdle();
+  // No other client waits for an idle session, so it reconnects after the others. wake() ends the
+  // pause.
+  kj::Promise<void> pauseWhileIdle();
+
   // Call these around a request that does not wait for other clients. If no such request gets a
   // reply for a while, an early renewal checks that the server still leads.
   void awaitReply();
   void noteReply();
 
  private:
+  using Request = capnp::Request<rpc::Session::RenewParams, rpc::Session::RenewResults>;
+
+  bool staysIdle() const { return link_.idle && !wantsLease_; }
+  kj::Duration interval() const;
+  kj::Promise<void> pause(kj::Duration duration);
+  void tryBeginIdle(Request& request);
   kj::Promise<void> lapseAt(BootClock::time_point until);
   kj::Promise<void> watchSilence();
 
@@ -53,6 +74,10 @@ class SessionRenewal {
   uint32_t awaited_ = 0;                                     // replies
   kj::TimePoint silentSince_ = kj::origin<kj::TimePoint>();  // while some are awaited
   bool watchesSilence_ = false;
+  bool mayIdle_ = false;
+  bool wantsLease_ = false;  // while it is idle
+  uint32_t calls_ = 0;       // that need the lease
+  kj::TimePoint lastCall_ = kj::origin<kj::TimePoint>();
   kj::TaskSet tasks_{link_};
 };
 
