@@ -40,7 +40,8 @@ void decodeLists(rpc::ClusterStatus::Reader in, ClusterStatus& status) {
                                .silentSeconds = session.getSilentSeconds(),
                                .openFiles = session.getOpenFiles(),
                                .delegations = session.getDelegations(),
-                               .key = session.getKey().cStr()});
+                               .key = session.getKey().cStr(),
+                               .idle = session.getIdle()});
   for (auto refused : in.getRefused())
     status.refused.push_back(
         {refused.getTarget().cStr(), refused.getHost().cStr(), refused.getReason().cStr()});

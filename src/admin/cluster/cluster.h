@@ -63,6 +63,7 @@ struct SessionStatus {
   bool connected = false, ending = false;
   uint32_t silentSeconds = 0, openFiles = 0, delegations = 0;
   std::string key;  // its name; empty: the client has none
+  bool idle = false;
 };
 struct RefusedTarget {
   std::string target, host, reason;

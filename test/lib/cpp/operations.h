@@ -103,7 +103,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           UnchargeOp{{{1}, {2}}, "key"},
           InterruptMoveOp{{1}, {2}, 3},
           RaiseGrantEraOp{2},
-          BufferWritesOp{{1}}};
+          BufferWritesOp{{1}},
+          IdleSessionOp{{1}, {{2}, {3}}}};
 }
 
 }  // namespace trainfs::mds

@@ -104,6 +104,9 @@ TEST_CASE("damaged records are refused", "[mds]") {
   requireDamageIsRefused(encodeSlot({1, {}}), [](auto bytes) { decodeSlot(bytes); });
   requireDamageIsRefused(encodeSession({{1}, 2, "name"}),
                          [](auto bytes) { decodeSession({1}, bytes); });
+  const SessionRecord idle{.id = {1}, .lapsed = true, .idleOpens = std::vector<InodeId>{{3}, {4}}};
+  CHECK(decodeSession({1}, encodeSession(idle)).idleOpens == idle.idleOpens);
+  requireDamageIsRefused(encodeSession(idle), [](auto bytes) { decodeSession({1}, bytes); });
   requireDamageIsRefused(encodeOst({1, "uuid", "host", {1, 2}, 3, 4, "node", "rack"}),
                          [](auto bytes) { decodeOst(bytes); });
   requireDamageIsRefused(encodeNumber(5), [](auto bytes) { decodeNumber("key", bytes); });

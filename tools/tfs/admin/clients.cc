@@ -61,6 +61,7 @@ nlohmann::json sessionJson(const MdtSessions& mdt, const SessionStatus& session)
           {"client", session.clientName},
           {"key", textOrNull(session.key)},
           {"state", sessionState(session)},
+          {"idle", session.idle},
           {"silent_seconds", session.silentSeconds},
           {"open_files", session.openFiles},
           {"delegations", session.delegations}};
@@ -76,8 +77,9 @@ void printSessions(const MdtSessions& mdt) {
                           "CLIENT");
   for (const auto& session : mdt.sessions)
     text += fmt::format(kRow, session.id, sessionState(session),
-                        std::to_string(session.silentSeconds) + "s", session.openFiles,
-                        session.delegations, keyCell(session.key), printable(session.clientName));
+                        session.idle ? "idle" : std::to_string(session.silentSeconds) + "s",
+                        session.openFiles, session.delegations, keyCell(session.key),
+                        printable(session.clientName));
   std::fputs(text.c_str(), stdout);
 }
 

@@ -47,6 +47,15 @@ void MapPublisher::subscribe(SessionId session, rpc::SessionRequest::Reader requ
                                               .version = history_.map().version});
 }
 
+void MapPublisher::setPaused(SessionId session, bool isPaused) {
+  const auto found = subscribers_.find(session.value);
+  if (found == subscribers_.end()) return;
+  const auto& subscriber = found->second;
+  subscriber->isPaused = isPaused;
+  if (!isPaused && !subscriber->busy && subscriber->version != history_.map().version)
+    tasks_.add(push(subscriber));
+}
+
 void MapPublisher::publish() {
   roundWanted_ = true;
   work_.notify();
@@ -67,6 +76,7 @@ kj::Promise<void> MapPublisher::sendRound() {
   size_t sent = 0;
   for (auto at = subscribers_.begin(); at != subscribers_.end();) {
     auto [session, subscriber] = *at++;
+    if (subscriber->isPaused) continue;
     if (subscriber->busy || subscriber->version == history_.map().version) continue;
     tasks_.add(push(subscriber));
     if (++sent % kUpdatesPerTurn != 0) continue;

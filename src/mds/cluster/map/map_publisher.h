@@ -34,6 +34,9 @@ class MapPublisher {
                  rpc::SessionOpened::Builder reply, Pin& pin);
   void unsubscribe(SessionId session) { subscribers_.erase(session.value); }
 
+  // An idle session gets no updates. What it has missed is sent as soon as the pause ends.
+  void setPaused(SessionId session, bool isPaused);
+
   // The map has a new version.
   void publish();
   // Runs as long as the server does.
@@ -46,6 +49,7 @@ class MapPublisher {
     bool takesUpdates = false;
     uint64_t version = 0;  // that the client has; 0: it needs a whole map
     bool busy = false;     // an update is in flight
+    bool isPaused = false;
   };
   // What a client has: all of a version, or only its OST addresses.
   enum class Base { kVersion, kAddresses };

@@ -18,6 +18,7 @@ namespace {
 
 constexpr capnp::MessageSize kRecallSize{64, 0};  // of most; or it begins with 8 KiB of zeros
 constexpr const char* kSilentAtRecall = "it did not respond to a cache recall in time";
+constexpr const char* kTooManyOpens = "it has too many files open";
 
 // A restricted session has no check yet while it is being opened.
 bool isBelieved(const Session& session, const OpenedFile& file) {
@@ -170,6 +171,11 @@ std::shared_ptr<Session> LeaseService::findResponsive(SessionId id) {
     drop(id);  // it was granted something after it had ended
     return nullptr;
   }
+  if (session->isIdle()) {
+    session->lostDelegations = true;
+    table_.drop(id);
+    return nullptr;
+  }
   if (!session->ending && session->lastRenewal + options_.clientTerm <= clock_.now())
     evict_(session, kSilentAtRecall);
   return session->ending ? nullptr : session;
@@ -203,14 +209,8 @@ kj::Promise<void> LeaseService::send(std::shared_ptr<Session> session, std::vect
     auto answer = co_await request.send();
     if (session->attachment != attachment || session->ending) co_return;
     // An open that was told meanwhile may be missing from the list, so nothing is taken away.
-    bool fits = answer.getOpens().size() <= kOpensPerSessionMax;
-    if (fits)
-      for (auto& file : decodeOpens(answer.getOpens()))
-        if (isBelieved(*session, file)) fits &= sessions_.opened(*session, file);
-    if (!fits) {
-      evict_(session, "it has too many files open");
-      co_return;
-    }
+    if (answer.getOpens().size() > kOpensPerSessionMax) co_return evict_(session, kTooManyOpens);
+    if (!noteOpens(session, decodeOpens(answer.getOpens()))) co_return;
   } catch (const kj::Exception& e) {
     spdlog::info("session {} ({}) did not acknowledge a recall: {}", session->id.value,
                  session->clientName, words(e));
@@ -224,6 +224,15 @@ kj::Promise<void> LeaseService::send(std::shared_ptr<Session> session, std::vect
 }
 
 // ---- sessions ----
+
+bool LeaseService::noteOpens(const std::shared_ptr<Session>& session,
+                             const std::vector<OpenedFile>& opens) {
+  bool fits = true;
+  for (const auto& file : opens)
+    if (isBelieved(*session, file)) fits &= sessions_.opened(*session, file);
+  if (!fits) evict_(session, kTooManyOpens);
+  return fits;
+}
 
 void LeaseService::attached(const Session& session) {
   if (auto found = recipients_.find(session.id); found != recipients_.end()) {
@@ -320,8 +329,8 @@ void LeaseService::shed() {
   if (table_.size() <= wanted) return;
   std::vector<Holding> holdings;
   for (auto& session : sessions_.all())
-    if (session->callback != nullptr &&
-        clock_.now() < session->lastRenewal + options_.clientTerm / 2)
+    if (session->isIdle() || (session->callback != nullptr &&
+                              clock_.now() < session->lastRenewal + options_.clientTerm / 2))
       holdings.push_back({session->id, table_.delegations(session->id)});
   // The last delegation of a directory counts twice.
   const size_t excess = std::min((table_.size() - wanted + 1) / 2, kShedPerTickMax);

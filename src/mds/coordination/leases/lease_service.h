@@ -115,6 +115,9 @@ class LeaseService {
   // Hold the result while a size report of the session is in the log. A client reports before it
   // answers a recall, so the time that a stalled log takes does not count against it.
   std::shared_ptr<void> noteReportInLog(const Session& session);
+  // The client has these files open, besides those that are known. False: it has too many, and is
+  // evicted.
+  bool noteOpens(const std::shared_ptr<Session>& session, const std::vector<OpenedFile>& opens);
   // It has a new connection, on which unanswered recalls are sent again.
   void attached(const Session& session);
   void drop(SessionId session);  // it has ended
@@ -145,7 +148,7 @@ class LeaseService {
   void wake(const Recall& recall, std::optional<SessionId> last);
   void schedule(SessionId session);
   void sendScheduled();
-  // Null: recalls need not be sent to the session, because it has ended or is evicted.
+  // Null: recalls need not be sent to the session, because it has ended, is evicted or is idle.
   std::shared_ptr<Session> findResponsive(SessionId id);
   void sendQueued(const std::shared_ptr<Session>& session, uint32_t callsMax);
   kj::Promise<void> send(std::shared_ptr<Session> session, std::vector<Recall> recalls,

@@ -55,6 +55,12 @@ class LockTable {
   // Somebody else waits for what this session holds.
   bool wantedFrom(SessionId session) const;
 
+  // It holds a lock, or waits for one.
+  bool isUsedBy(SessionId session) const {
+    const auto count = counts_.find(session);
+    return count != counts_.end() && count->second.locks + count->second.waits != 0;
+  }
+
   // Waits that ended since the last call: 0, granted; or an errno.
   struct Ended {
     LockTicket ticket;

@@ -51,12 +51,18 @@ SessionService::SessionService(const Parts& parts)
     : parts_(parts),
       fence_(parts.osts, parts.timer, parts.options, parts.tasks),
       maps_(parts.osts.history(), parts.timer, parts.tasks),
+      idle_({parts.store, parts.commands, parts.sessions, parts.locks, parts.leases, maps_,
+             parts.timer, parts.options, parts.tasks}),
       ledSince_(parts.leases.clock().now()),
       lastReclaim_(ledSince_) {
   parts_.tasks.add(fence_.run());
   parts_.tasks.add(maps_.run());
   for (auto& record : sessions(*parts_.store.snapshot())) {
     auto session = parts_.sessions.add(record, parts_.leases.clock().now());
+    if (record.idleOpens) {
+      idle_.inherit(session, *record.idleOpens);
+      continue;
+    }
     if (record.lapsed) {
       session->lastRenewal -= parts_.options.clientTerm;
       parts_.tasks.add(lapse(session));
@@ -259,6 +265,8 @@ uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client ca
   session.hasReservedPort = origin.hasReservedPort;
   session.callback = kj::mv(callback);
   session.lastRenewal = parts_.leases.clock().now();
+  session.exitWatch = {};
+  idle_.wake(session);
   ++session.attachment;
   parts_.leases.attached(session);
   return session.attachment;
@@ -273,13 +281,15 @@ bool SessionService::renewAtOnce(Session& session) {
 kj::Promise<bool> SessionService::renew(std::shared_ptr<Session> session) {
   if (session->ending) co_return false;
   session->lastRenewal = parts_.leases.clock().now();
+  idle_.wake(*session);
   if (session->lapsed) session->changed.notify();
   while (session->lapsed && !session->ending) co_await session->changed.wait();
   co_return !session->ending;
 }
 
 bool SessionService::isInTerm(const Session& session) const {
-  return parts_.leases.clock().now() < session.lastRenewal + parts_.options.clientTerm;
+  return !session.isIdle() &&
+         parts_.leases.clock().now() < session.lastRenewal + parts_.options.clientTerm;
 }
 
 // From the end of its term until it is heard of again. Who leads next knows of no renewal, and
@@ -305,6 +315,7 @@ void SessionService::detached(Session& session, uint64_t attachment) {
   if (session.attachment != attachment || session.ending) return;
   session.callback = nullptr;
   maps_.unsubscribe(session.id);
+  idle_.detached(session);
   spdlog::info("{} lost its connection", describe(session));
 }
 
@@ -329,6 +340,17 @@ kj::Promise<void> SessionService::end(std::shared_ptr<Session> session, bool set
     parts_.tasks.add(insistOnFinish(session, !settled));
   }
   while (parts_.sessions.find(session->id) == session) co_await session->changed.wait();
+}
+
+// The fence can wait for an OST that has just failed. Only writes need it.
+void SessionService::exited(std::shared_ptr<Session> session) {
+  if (session->ending) return;
+  spdlog::info("{} ended: its process has exited", describe(*session));
+  beginEnding(*session);
+  if (session->requestsInFlight == 0 && parts_.leases.holds().countOf(session->id) == 0 &&
+      writtenBy(*parts_.store.snapshot(), session->id).empty())
+    parts_.leases.drop(session->id);
+  parts_.tasks.add(insistOnFinish(kj::mv(session), true));
 }
 
 void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
@@ -374,11 +396,16 @@ kj::Promise<void> SessionService::run() {
     co_await parts_.timer.afterDelay(parts_.options.tick);
     parts_.osts.expire(parts_.leases.clock().stalled() - stalledBefore);
     auto now = parts_.leases.clock().now();
-    auto all = parts_.sessions.all();
+    auto all = parts_.sessions.watched();
     // If nobody is heard, it may be this server that is cut off.
     auto lastHeard = kj::origin<kj::TimePoint>();
-    for (auto& session : all) lastHeard = std::max(lastHeard, session->lastRenewal);
+    for (auto& session : all)
+      if (!session->isIdle()) lastHeard = std::max(lastHeard, session->lastRenewal);
     for (auto& session : all) {
+      if (session->isIdle()) {
+        if (idle_.isOverdue(*session)) evict(session, "it was idle and did not reconnect");
+        continue;
+      }
       // Its client cannot renew before it has the reply, which waits for the log.
       if (session->reconciling && !session->ending) session->lastRenewal = now;
       extendGrace(*session);

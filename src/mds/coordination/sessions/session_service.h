@@ -16,6 +16,7 @@
 #include "mds/coordination/leases/lease_service.h"
 #include "mds/coordination/locks/lock_service.h"
 #include "mds/coordination/sessions/ended_sessions.h"
+#include "mds/coordination/sessions/idle_sessions.h"
 #include "mds/coordination/sessions/names_in_flight.h"
 #include "mds/coordination/sessions/session_table.h"
 #include "mds/coordination/sizes/size_recovery.h"
@@ -81,6 +82,9 @@ class SessionService {
   kj::Promise<bool> renew(std::shared_ptr<Session> session);
   // False: the session has lapsed or is ending, and only renew() can answer.
   bool renewAtOnce(Session& session);
+  IdleSessions& idle() { return idle_; }
+  // The client's process has exited, so its lease need not run out.
+  void exited(std::shared_ptr<Session> session);
   // The connection of that attachment is lost. The session stays until its silence is too long.
   void detached(Session& session, uint64_t attachment);
   // The client unmounts. Unless it is `settled`, requests of killed callers may still be on their
@@ -121,6 +125,7 @@ class SessionService {
   Parts parts_;
   Fence fence_;
   MapPublisher maps_;
+  IdleSessions idle_;
   uint32_t admitting_ = 0;  // not in the table yet
   // By the lease clock: when this server began to lead, and when a session last resumed with it
   // for the first time.

@@ -13,7 +13,7 @@ std::shared_ptr<Session> SessionTable::add(const SessionRecord& record, kj::Time
   session->keyId = record.keyId;
   session->secret = record.secret;
   session->lastRenewal = now;
-  sessions_[record.id.value] = session;
+  sessions_[record.id.value] = watched_[record.id.value] = session;
   unknown_.insert(record.id);
   return session;
 }
@@ -28,6 +28,7 @@ void SessionTable::erase(SessionId id) {
   if (!session) return;
   replaceOpens(*session, {});
   sessions_.erase(id.value);
+  watched_.erase(id.value);
   removeUnknown(id);
   session->changed.notify();
 }
@@ -37,6 +38,20 @@ std::vector<std::shared_ptr<Session>> SessionTable::all() const {
   all.reserve(sessions_.size());
   for (auto& [id, session] : sessions_) all.push_back(session);
   return all;
+}
+
+std::vector<std::shared_ptr<Session>> SessionTable::watched() const {
+  std::vector<std::shared_ptr<Session>> watched;
+  watched.reserve(watched_.size());
+  for (const auto& [id, session] : watched_) watched.push_back(session);
+  return watched;
+}
+
+void SessionTable::updateWatched(const Session& session) {
+  if (session.isIdle() && session.callback != nullptr)
+    watched_.erase(session.id.value);
+  else if (auto listed = find(session.id))
+    watched_[session.id.value] = std::move(listed);
 }
 
 bool SessionTable::opened(Session& session, OpenedFile file) {

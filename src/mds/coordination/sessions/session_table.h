@@ -18,6 +18,7 @@
 #include "auth/audit.h"
 #include "mds.capnp.h"
 #include "mds/base/condition.h"
+#include "mds/coordination/sessions/exit_watch.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/namespace.h"
 #include "trainfs/protocol/recall.h"
@@ -57,6 +58,16 @@ struct Session {
   bool lapsed = false;  // the store may say so: see SessionRecord
   kj::TimePoint lastRenewal = kj::origin<kj::TimePoint>();  // by LeaseService::clock()
 
+  // See IdleSessions. An idle session is also `lapsed`, and remains so until the store has its
+  // wake-up.
+  enum class Idleness : uint8_t { kAwake, kStoring, kStored };
+  Idleness idleness = Idleness::kAwake;
+  bool isIdle() const { return idleness != Idleness::kAwake; }
+  bool lostDelegations = false;  // since it last became idle
+  // While it is idle and has no connection: from when on that counts as silence.
+  kj::TimePoint expectedAt = kj::origin<kj::TimePoint>();
+  ExitWatch exitWatch;
+
   // The client's present connection; grows with each, so that the end of an older one is told
   // apart.
   uint64_t attachment = 0;
@@ -90,6 +101,10 @@ class SessionTable {
   // All that have not ended durably, those that are ending included.
   size_t size() const { return sessions_.size(); }
   std::vector<std::shared_ptr<Session>> all() const;
+  // Without those that are idle and connected, which have no deadline and no requests. Periodic
+  // work uses this. Call updateWatched() after a change of either condition.
+  std::vector<std::shared_ptr<Session>> watched() const;
+  void updateWatched(const Session& session);
 
   // False: the session has too many files open.
   bool opened(Session& session, OpenedFile file);
@@ -114,7 +129,7 @@ class SessionTable {
   void replaceOpens(Session& session, const std::vector<OpenedFile>& opens);
   void removeUnknown(SessionId id);
 
-  std::map<uint64_t, std::shared_ptr<Session>> sessions_;
+  std::map<uint64_t, std::shared_ptr<Session>> sessions_, watched_;
   std::set<SessionId> unknown_;
   std::set<std::pair<uint64_t, uint64_t>> openers_;  // inode, session
   std::set<std::pair<uint64_t, uint64_t>> executors_;  // likewise

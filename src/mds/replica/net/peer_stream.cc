@@ -3,6 +3,9 @@
 #include <kj/debug.h>
 #include <poll.h>
 
+#include <cerrno>
+#include <cstring>
+
 #include "trainfs/base/exception_words.h"
 
 namespace trainfs::mds {
@@ -43,14 +46,16 @@ PeerStream::PeerStream(kj::AsyncIoStream& stream, kj::Timer& timer, RequestSched
       receiving_(receive().eagerlyEvaluate(nullptr)) {}
 
 // Input that the MDS has not read or not handled yet is its own delay, and so is a late timer.
-kj::Promise<void> PeerStream::watch(capnp::TwoPartyVatNetwork& network) {
+kj::Promise<void> PeerStream::watch(capnp::TwoPartyVatNetwork& network,
+                                    std::function<bool()> mayBeSilent) {
   network_ = &network;
   do co_await timer_.afterDelay(patience_.first);
   while (messages_ == 0 && hasUnreadInput());
   KJ_REQUIRE(messages_ > 0, "timed out waiting for the first message", patience_.first);
   for (;;) {
     auto before = timer_.now();
-    co_await timer_.afterDelay(patience_.next / 4);
+    const bool isExcused = mayBeSilent && mayBeSilent();
+    co_await timer_.afterDelay(isExcused ? patience_.next * 10 : patience_.next / 4);
     auto now = timer_.now();
     if (now - before > patience_.next / 2) listeningSince_ = writingSince_ = now;
     KJ_REQUIRE(writingBytes_ == 0 || now - writingSince_ < patience_.next,
@@ -60,6 +65,18 @@ kj::Promise<void> PeerStream::watch(capnp::TwoPartyVatNetwork& network) {
     KJ_REQUIRE(!queue_.isFull() && hasUnreadInput(), "the connection was idle for too long",
                now - listeningSince_);
   }
+}
+
+// The kernel reports an error only once. If a write gets it, the read sees an ordinary end of the
+// input. EPIPE follows an earlier ending. kj has the errno only in the description.
+void PeerStream::noteFailure(const kj::Exception& exception) {
+  const auto is = [&](int error) {
+    return std::strstr(exception.getDescription().cStr(), std::strerror(error)) != nullptr;
+  };
+  if (is(ECONNRESET))
+    ending_ = PeerEnding::kReset;
+  else if (!is(EPIPE) && ending_ != PeerEnding::kReset)
+    ending_ = PeerEnding::kOther;
 }
 
 bool PeerStream::hasUnreadInput() const {
@@ -76,12 +93,16 @@ kj::Promise<void> PeerStream::receive() {
       size_t bytesMax = messages_ == 0 ? kFirstMessageBytesMax : kMessageBytesMax;
       options.traversalLimitInWords = bytesMax / sizeof(capnp::word);
       auto message = co_await stream_.tryReadMessage(nullptr, options, nullptr);
-      if (message == nullptr) break;
+      if (message == nullptr) {
+        if (!ending_) ending_ = PeerEnding::kClosed;
+        break;
+      }
       queue_.push(kj::mv(KJ_ASSERT_NONNULL(message).reader));
       listeningSince_ = timer_.now();
       if (++messages_ % kMessagesPerYield == 0) co_await scheduler_.yield();
     }
   } catch (const kj::Exception& exception) {
+    noteFailure(exception);
     failure_ = messages_ == 0 ? speaksNoTrainfs(exception) : kj::cp(exception);
   }
   queue_.close();
@@ -125,7 +146,11 @@ kj::Promise<void> PeerStream::writeMessages(kj::ArrayPtr<Segments> messages) {
 kj::Promise<void> PeerStream::timed(size_t bytes, kj::Promise<void> write) {
   writingBytes_ = bytes;
   writingSince_ = timer_.now();
-  return write.then([this] { writingBytes_ = 0; });
+  return write.then([this] { writingBytes_ = 0; },
+                    [this](kj::Exception&& exception) {
+                      noteFailure(exception);
+                      kj::throwFatalException(kj::mv(exception));
+                    });
 }
 
 }  // namespace trainfs::mds

@@ -9,7 +9,11 @@
 #include <kj/async-io.h>
 #include <kj/timer.h>
 
+#include <functional>
+#include <optional>
+
 #include "mds/replica/net/message_queue.h"
+#include "mds/replica/net/peer_ending.h"
 #include "mds/replica/net/request_scheduler.h"
 #include "trainfs/types.h"
 
@@ -34,8 +38,10 @@ class PeerStream final : public capnp::MessageStream {
              Patience patience);
 
   // Ends by an exception that says in which way the peer tried our patience. `network` sends
-  // through this stream.
-  kj::Promise<void> watch(capnp::TwoPartyVatNetwork& network);
+  // through this stream. While `mayBeSilent` returns true, the peer is checked rarely.
+  kj::Promise<void> watch(capnp::TwoPartyVatNetwork& network,
+                          std::function<bool()> mayBeSilent = nullptr);
+  PeerEnding ending() const { return ending_.value_or(PeerEnding::kOther); }
 
   // Why nothing more can be read, if it is not the peer's orderly end.
   const kj::Maybe<kj::Exception>& failure() const { return failure_; }
@@ -52,6 +58,7 @@ class PeerStream final : public capnp::MessageStream {
 
  private:
   kj::Promise<void> receive();
+  void noteFailure(const kj::Exception& exception);
   bool hasUnreadInput() const;
   bool hasRoomForAnswers() const;
   kj::Promise<void> timed(size_t bytes, kj::Promise<void> write);
@@ -70,6 +77,7 @@ class PeerStream final : public capnp::MessageStream {
   kj::TimePoint writingSince_;
   size_t writingBytes_ = 0;  // of the one write under way
   kj::Maybe<kj::Exception> failure_;
+  std::optional<PeerEnding> ending_;
   MessageQueue queue_;
   kj::Promise<void> receiving_;
 };

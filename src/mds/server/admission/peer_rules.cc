@@ -54,7 +54,8 @@ void evictBarredSessions(Core& core) {
   for (const auto& session : core.clients.sessions.all()) {
     if (policy->isRevoked(session->keyId))
       core.service.evict(session, "its key has been revoked");
-    else if (checksPorts && session->known && !session->actor.key && !session->hasReservedPort)
+    else if (checksPorts && session->attachment != 0 && !session->actor.key &&
+             !session->hasReservedPort)
       core.service.evict(session, "it has neither a key nor a reserved port");
   }
 }

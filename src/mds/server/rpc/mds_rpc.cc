@@ -56,8 +56,12 @@ bool mayBeNewerThanMdt(Store& store, rpc::OstRegistration::Reader ost) {
 
 class MdsRpc final : public rpc::Mds::Server {
  public:
-  MdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer, std::shared_ptr<bool> served)
-      : endpoint_(std::move(endpoint)), peer_(std::move(peer)), served_(std::move(served)) {}
+  MdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer, std::shared_ptr<bool> served,
+         std::shared_ptr<SessionTie> tie)
+      : endpoint_(std::move(endpoint)),
+        peer_(std::move(peer)),
+        served_(std::move(served)),
+        tie_(std::move(tie)) {}
 
   // A follower throws at once for most commands, so only the server that runs one audits it.
   DispatchCallResult dispatchCall(uint64_t interface, uint16_t method, AnyCall call) override {
@@ -106,6 +110,11 @@ class MdsRpc final : public rpc::Mds::Server {
     auto core = endpoint_->core;
     if (core == nullptr) return endpoint_->refusal();
     requireSameIdentity();
+    if (const auto request = context.getParams().getRequest(); request.hasLifeline()) {
+      const int error = tie_->tieLifeline(core, peer_, request.getLifeline());
+      context.getResults(kHandshakeSize).initOpened().setError(error);
+      return kj::READY_NOW;
+    }
     // It may have been long on its way, and say nothing of what other leaders have lent meanwhile.
     if (greetedIn_ && *greetedIn_ != endpoint_->leadingTerm())
       return KJ_EXCEPTION(DISCONNECTED,
@@ -281,6 +290,7 @@ class MdsRpc final : public rpc::Mds::Server {
   std::shared_ptr<Endpoint> endpoint_;
   const Peer peer_;
   const std::shared_ptr<bool> served_;
+  std::shared_ptr<SessionTie> tie_;
   ConnectionLimit::Slot slot_{endpoint_->connections};
   bool hasSession_ = false;
   ServerPeer serverPeer_{endpoint_->serverPeers, peer_};
@@ -350,6 +360,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   out.setTermMilliseconds(core->leader.options.clientTerm / kj::MILLISECONDS);
   auto removed = out.initRemoved(opened.removed.size());
   for (uint32_t i = 0; i < opened.removed.size(); ++i) removed.set(i, opened.removed[i].value);
+  tie_->tieMain(core, opened, peer_, request, out);
   core->service.subscribeToMap(opened, request, out, mapPin_);
 }
 
@@ -678,8 +689,8 @@ kj::Promise<void> MdsRpc::upgrade(UpgradeContext context) {
 }  // namespace
 
 rpc::Mds::Client makeMdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer,
-                            std::shared_ptr<bool> served) {
-  return kj::heap<MdsRpc>(std::move(endpoint), std::move(peer), std::move(served));
+                            std::shared_ptr<bool> served, std::shared_ptr<SessionTie> tie) {
+  return kj::heap<MdsRpc>(std::move(endpoint), std::move(peer), std::move(served), std::move(tie));
 }
 
 }  // namespace trainfs::mds

@@ -6,12 +6,14 @@
 
 #include "mds.capnp.h"
 #include "mds/server/admission/peer.h"
+#include "mds/server/admission/session_tie.h"
 #include "mds/server/rpc/endpoint.h"
 
 namespace trainfs::mds {
 
 // `served` becomes true when the peer gets a session or a lease, which only the leader gives.
 rpc::Mds::Client makeMdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer,
-                            std::shared_ptr<bool> served);
+                            std::shared_ptr<bool> served,
+                            std::shared_ptr<SessionTie> tie = std::make_shared<SessionTie>());
 
 }  // namespace trainfs::mds

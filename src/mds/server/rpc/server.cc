@@ -16,6 +16,7 @@
 #include "mds/replica/log/generation.h"
 #include "mds/replica/net/peer_stream.h"
 #include "mds/server/admission/peer_rules.h"
+#include "mds/server/admission/review_pace.h"
 #include "mds/server/keys/keyring_sync.h"
 #include "mds/server/rpc/mds_rpc.h"
 #include "trainfs/base/descriptor.h"
@@ -106,19 +107,22 @@ void evictEarlierGenerations(Core& core, uint64_t generation) {
 
 struct Server::Connection {
   Connection(kj::Own<kj::AsyncIoStream> given, const Peer& peer, Server& server,
-             PeerStream::Patience patience)
-      : stream(kj::mv(given)),
+             PeerStream::Patience patience, std::shared_ptr<SessionTie> sessionTie)
+      : tie(std::move(sessionTie)),
+        stream(kj::mv(given)),
         messages(*stream, server.timer_, server.scheduler_, patience),
         network(messages, capnp::rpc::twoparty::Side::SERVER),
         deposed(server.endpoint_->deposed),
-        system(capnp::makeRpcServer(network, makeMdsRpc(server.endpoint_, peer, served))) {
+        system(capnp::makeRpcServer(network, makeMdsRpc(server.endpoint_, peer, served, tie))) {
     // Calls that wait for their answers; a list of open files is the largest.
     system.setFlowLimit(kMessageBytesMax / sizeof(capnp::word));
   }
 
   // Until the connection is over; an exception says why, if the peer is to blame.
   kj::Promise<void> run() {
-    co_await network.onDisconnect().exclusiveJoin(messages.watch(network)).exclusiveJoin(over());
+    auto watched = messages.watch(network, [this] { return tie->mayBeSilent(); });
+    co_await network.onDisconnect().exclusiveJoin(kj::mv(watched)).exclusiveJoin(over());
+    if (tie->expects(messages.ending())) co_return;
     KJ_IF_MAYBE (failure, messages.failure()) kj::throwFatalException(kj::cp(*failure));
   }
 
@@ -129,6 +133,7 @@ struct Server::Connection {
   }
 
   std::shared_ptr<bool> served = std::make_shared<bool>(false);
+  std::shared_ptr<SessionTie> tie;
   kj::Own<kj::AsyncIoStream> stream;
   PeerStream messages;
   capnp::TwoPartyVatNetwork network;
@@ -212,7 +217,7 @@ void Server::publish() {
   figures.queuedMessages.set(scheduler_.queuedMessages());
   uint64_t executing = 0, serving = 0, sessions = 0, locks = 0, waits = 0, osts = 0;
   if (auto& core = endpoint_->core; core != nullptr) {
-    for (auto& session : core->clients.sessions.all()) executing += session->requestsInFlight;
+    for (auto& session : core->clients.sessions.watched()) executing += session->requestsInFlight;
     for (auto& [index, ost] : core->osts.all()) {
       serving += ost.active;
       osts += !ost.lost;
@@ -242,10 +247,16 @@ kj::Promise<void> Server::publishForever() {
 
 // No key is older than the one that the leader of MDT0 signs for itself.
 kj::Promise<void> Server::enforcePolicyForever() {
+  auto& keyring = *endpoint_->options.keyring;
+  ReviewPace pace(endpoint_->options.greetingMax);
   for (;;) {
-    syncKeyring(*endpoint_->store.snapshot(), *endpoint_->options.keyring);
-    entrance_.review(endpoint_->mdtIndex != 0 || endpoint_->core == nullptr);
-    if (endpoint_->core != nullptr) evictBarredSessions(*endpoint_->core);
+    syncKeyring(*endpoint_->store.snapshot(), keyring);
+    const auto own = keyring.credential();
+    if (pace.isDue({keyring.policyVersion(), own ? own->key.id : 0, endpoint_->leadingTerm()},
+                   endpoint_->connections.stats().open, timer_.now())) {
+      entrance_.review(endpoint_->mdtIndex != 0 || endpoint_->core == nullptr);
+      if (endpoint_->core != nullptr) evictBarredSessions(*endpoint_->core);
+    }
     co_await timer_.afterDelay(kEnforceEvery);
   }
 }
@@ -305,10 +316,26 @@ void Server::receive(kj::Own<kj::AsyncIoStream> given, bool hasDescriptors) {
 void Server::admit(kj::Own<kj::AsyncIoStream> given, Peer peer, kj::Promise<void> barred) {
   auto stream = kj::mv(given);
   auto& limit = endpoint_->connections;
-  if (limit.hasRoom(peer.isPrivileged()) || displaceNewcomer())
+  if (limit.hasRoom(peer.isPrivileged()) || displaceLifeline() || displaceNewcomer())
     return tasks_.add(serve(kj::mv(stream), std::move(peer), kj::mv(barred)));
   limit.refused(peer.host, limit.fullMessage());
   sendRefusal(*stream, limit.fullMessage());
+}
+
+// A session works without a lifeline, so lifelines get only the room that nothing else needs.
+bool Server::admitLifeline(uint64_t number, kj::PromiseFulfiller<void>& displace) {
+  const auto connections = endpoint_->connections.stats();
+  if (connections.open > connections.limit) return false;
+  newcomers_.erase(number);
+  lifelines_.emplace(number, &displace);
+  return true;
+}
+
+bool Server::displaceLifeline() {
+  if (lifelines_.empty()) return false;
+  lifelines_.begin()->second->fulfill();
+  lifelines_.erase(lifelines_.begin());
+  return true;
 }
 
 // Keeps silent connections from locking out OSSs and tools until they time out.
@@ -328,15 +355,18 @@ kj::Promise<void> Server::serve(kj::Own<kj::AsyncIoStream> stream, Peer peer,
                                 kj::Promise<void> barred) {
   const uint64_t number = ++accepted_;
   endpoint_->connections.opened();
-  KJ_DEFER(endpoint_->connections.closed(); newcomers_.erase(number));
+  KJ_DEFER(endpoint_->connections.closed(); newcomers_.erase(number); lifelines_.erase(number));
   try {
     keepAlive(*stream);
     auto& options = endpoint_->options;
     // Every peer has something to say several times in a term.
     PeerStream::Patience patience{options.greetingMax,
                                   kj::max(options.idleMax, options.clientTerm)};
-    Connection connection(kj::mv(stream), peer, *this, patience);
     auto displaced = kj::newPromiseAndFulfiller<void>();
+    auto tie = std::make_shared<SessionTie>(
+        [this, number, &displace = *displaced.fulfiller] { return admitLifeline(number, displace); });
+    Connection connection(kj::mv(stream), peer, *this, patience, tie);
+    KJ_DEFER(tie->ended(connection.messages.ending()));
     if (!peer.isPrivileged())
       newcomers_.emplace(
           number, Newcomer{timer_.now(), peer.host, connection.served, *displaced.fulfiller});

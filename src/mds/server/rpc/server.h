@@ -51,6 +51,8 @@ class Server final : private kj::TaskSet::ErrorHandler {
   kj::Promise<void> enforcePolicyForever();
   void receive(kj::Own<kj::AsyncIoStream> stream, bool hasDescriptors);
   void admit(kj::Own<kj::AsyncIoStream> stream, Peer peer, kj::Promise<void> barred);
+  bool admitLifeline(uint64_t number, kj::PromiseFulfiller<void>& displace);
+  bool displaceLifeline();
   bool displaceNewcomer();
   kj::Promise<void> serve(kj::Own<kj::AsyncIoStream> stream, Peer peer, kj::Promise<void> barred);
   void publish();
@@ -63,6 +65,7 @@ class Server final : private kj::TaskSet::ErrorHandler {
   RequestScheduler scheduler_;
   uint64_t accepted_ = 0;
   std::map<uint64_t, Newcomer> newcomers_;  // in the order of their arrival
+  std::map<uint64_t, kj::PromiseFulfiller<void>*> lifelines_;  // likewise; it closes them
   Entrance entrance_;
   kj::Promise<void> accepting_, publishing_, following_, enforcing_;
   kj::TaskSet tasks_;

@@ -139,6 +139,7 @@ class SessionRpc final : public rpc::Session::Server {
     InFlight(SessionRpc& rpc, Call call)
         : Timed(rpc.leader_->statistics, call), session_(rpc.session_) {
       rpc.requireLive();
+      KJ_REQUIRE(!session_->isIdle(), "an idle session must renew its lease first");
       if (session_->requestsInFlight >= kSlotsPerSession)
         kj::throwFatalException(
             KJ_EXCEPTION(OVERLOADED, "too many pending requests in one session"));
@@ -580,6 +581,18 @@ kj::Promise<void> SessionRpc::renew(RenewContext context) {
       .setSpreadMilliseconds(service_.reconnectSpread() / kj::MILLISECONDS);
   if (const auto policy = newerPolicy(context.getParams().getPolicyVersion()); !policy.empty())
     context.getResults().setPolicy(bytes(policy));
+  context.getResults().setMayIdle(service_.idle().isAllowed());
+  if (const auto params = context.getParams(); params.getIdle()) {
+    KJ_REQUIRE(params.getOpens().size() <= kIdleOpensMax, "too many open files to become idle");
+    return service_.idle()
+        .begin(session_, decodeOpens(params.getOpens()))
+        .then([context, session = session_](bool isIdle) mutable {
+          context.getResults().setValid(!session->ending);
+          context.getResults().setIdle(isIdle);
+        });
+  }
+  // It does not change while the session is awake.
+  context.getResults().setLostDelegations(session_->lostDelegations);
   if (service_.renewAtOnce(*session_)) {
     context.getResults().setValid(true);
     return finished();

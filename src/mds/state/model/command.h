@@ -117,6 +117,12 @@ struct LapseOp {
   SessionId session;
   bool lapsed = false;
 };
+// Level 12. The session has no lease, and has only these files open, so the next leader need not wait
+// for it. It counts as lapsed, and a LapseOp ends the state.
+struct IdleSessionOp {
+  SessionId session;
+  std::vector<InodeId> opens;  // for reading
+};
 struct ReapedOp {  // the objects of a garbage record are destroyed: forget it
   InodeId inode;
   uint32_t generation = 0;
@@ -409,7 +415,7 @@ using Operation =
                  BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
                  ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp,
-                 BufferWritesOp>;
+                 BufferWritesOp, IdleSessionOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

@@ -31,6 +31,7 @@ uint8_t commandVersionOf(const Operation& op) {
   if (isOneOf<BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp>(op) ||
       (configure != nullptr && configure->config.starts_with('\4')))
     return kCommandVersion + kLevelRelocation;
+  if (isOneOf<IdleSessionOp>(op)) return kCommandVersion + kLevelScale;
   if (isOneOf<BufferWritesOp>(op)) return kCommandVersion + kLevelWriteBehind;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
   if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>(op))
@@ -110,6 +111,8 @@ void fields(auto& codec, T& op) {
     codec(op.session);
   else if constexpr (OneOf<T, LapseOp>)
     codec(op.session, op.lapsed);
+  else if constexpr (OneOf<T, IdleSessionOp>)
+    codec(op.session, op.opens);
   else if constexpr (OneOf<T, ReapedOp>)
     codec(op.inode, op.generation);
   else if constexpr (OneOf<T, RegisterOstOp>)

@@ -14,7 +14,7 @@ namespace {
 constexpr uint8_t kInodeVersion = 7, kInodeVersionOldest = 4;
 constexpr uint8_t kSlotVersion = 1;
 constexpr uint8_t kMdtVersion = 1;
-constexpr uint8_t kSessionVersion = 3, kSessionVersionWithKey = 4;
+constexpr uint8_t kSessionVersion = 3, kSessionVersionWithKey = 4, kSessionVersionIdle = 5;
 constexpr uint8_t kOstVersion = 3, kOstVersionOldest = 2;
 
 constexpr size_t kRecordTextBytesMax = 256 * kKiB;  // a layout of kStripesMax stripes needs 32 KiB
@@ -48,8 +48,10 @@ void sessionFields(auto& codec, auto& session) {
   codec.since(3, session.writesBack);
   if (codec.version() < kSessionVersionWithKey) return;
   codec(session.keyId);
-  codec.require(session.keyId != 0);
+  codec.require(session.keyId != 0 || session.idleOpens.has_value());
   codec.text(session.secret, auth::kSessionSecretBytes);
+  if (session.idleOpens)
+    codec.shortList(*session.idleOpens, kIdleOpensMax, [&](auto& inode) { codec(inode); });
 }
 
 void ostFields(auto& codec, auto& ost) {
@@ -129,15 +131,17 @@ SlotRecord decodeSlot(std::string_view bytes) {
 }
 
 std::string encodeSession(const SessionRecord& session) {
-  RecordEncoder encoder(session.keyId != 0 ? kSessionVersionWithKey : kSessionVersion);
+  const uint8_t awake = session.keyId != 0 ? kSessionVersionWithKey : kSessionVersion;
+  RecordEncoder encoder(session.idleOpens ? kSessionVersionIdle : awake);
   sessionFields(encoder, session);
   return encoder.take();
 }
 
 SessionRecord decodeSession(SessionId id, std::string_view bytes) {
   RecordDecoder decoder(bytes);
-  requireVersion(decoder.version(), kSessionVersionWithKey, "session", id.value);
+  requireVersion(decoder.version(), kSessionVersionIdle, "session", id.value);
   SessionRecord session{.id = id};
+  if (decoder.version() == kSessionVersionIdle) session.idleOpens.emplace();
   sessionFields(decoder, session);
   KJ_REQUIRE(decoder.finished(), "corrupt session record", id.value, bytes.size());
   return session;

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -78,6 +79,7 @@ struct SlotRecord {
 std::string encodeSlot(const SlotRecord& slot);
 SlotRecord decodeSlot(std::string_view bytes);
 
+inline constexpr size_t kIdleOpensMax = 1024;
 struct SessionRecord {
   SessionId id;
   uint32_t epoch = 0;
@@ -86,6 +88,7 @@ struct SessionRecord {
   bool writesBack = false;  // the OSTs may lack what its client has written
   uint64_t keyId = 0;       // of the key that it belongs to; 0: none
   std::string secret = {};  // for its grants, if it has a key
+  std::optional<std::vector<InodeId>> idleOpens = {};  // set while it is idle: see IdleSessionOp
 };
 std::string encodeSession(const SessionRecord& session);
 SessionRecord decodeSession(SessionId id, std::string_view bytes);

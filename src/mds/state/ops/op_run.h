@@ -26,6 +26,7 @@ Result<Outcome> run(const ReleaseOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const OpenSessionOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const EndSessionOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const LapseOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const IdleSessionOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ReapedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const RegisterOstOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const RegisterChangelogOp& op, const Command& command, Txn& txn);

@@ -37,6 +37,7 @@ void encodeSessionList(Core& core, rpc::ClusterStatus::Builder out) {
     list[i].setClientName(session.clientName.c_str());
     list[i].setConnected(session.callback != nullptr);
     list[i].setDelegations(core.clients.leases.table().delegations(session.id));
+    list[i].setIdle(session.isIdle());
     list[i].setEnding(session.ending);
     list[i].setSilentSeconds((now - session.lastRenewal) / kj::SECONDS);
     list[i].setOpenFiles(session.opens.size());

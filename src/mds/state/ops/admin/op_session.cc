@@ -34,6 +34,19 @@ Result<Outcome> run(const LapseOp& op, const Command&, Txn& txn) {
   if (!bytes) return Errno(ESTALE);
   auto record = decodeSession(op.session, *bytes);
   record.lapsed = op.lapsed;
+  record.idleOpens.reset();
+  txn.put(sessionKey(op.session), encodeSession(record));
+  return Outcome{};
+}
+
+Result<Outcome> run(const IdleSessionOp& op, const Command& /*command*/, Txn& txn) {
+  if (featureLevels(txn).level < kLevelScale) return Errno(EOPNOTSUPP);
+  if (op.opens.size() > kIdleOpensMax) return Errno(EINVAL);
+  const auto bytes = txn.get(sessionKey(op.session));
+  if (!bytes) return Errno(ESTALE);
+  auto record = decodeSession(op.session, *bytes);
+  record.lapsed = true;
+  record.idleOpens = op.opens;
   txn.put(sessionKey(op.session), encodeSession(record));
   return Outcome{};
 }
