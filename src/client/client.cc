@@ -12,6 +12,7 @@
 #include "client/activity/activity_meter.h"
 #include "client/dirops/async_dirops.h"
 #include "client/disk_cache/disk_cache.h"
+#include "client/file/idle_opens.h"
 #include "client/heat/read_heat.h"
 
 namespace trainfs::client {
@@ -382,6 +383,22 @@ void Client::lapsed(uint16_t mdt) {
   coherence_.forbid();
   inodes_.forgetAll();
   upper_->invalidateAll([] {});
+  idleGate_.open(mdt);
+}
+
+std::optional<std::vector<OpenFile>> Client::beginIdle(uint16_t mdt,
+                                                       BootClock::duration unusedFor) {
+  if (lapsed_.contains(mdt) || !idleGate_.close(mdt, unusedFor)) return std::nullopt;
+  auto opens = heldLocks(mdt).empty() ? announceIdleOpens(inodes_, mdt) : std::nullopt;
+  if (!opens) idleGate_.open(mdt);
+  return opens;
+}
+
+// trusted() allows caching again.
+void Client::delegationsLost(uint16_t mdt) {
+  lapsed_.insert(mdt);
+  coherence_.forbid();
+  inodes_.recall({{Kept::kEverything, kNoInode}});
 }
 
 // What is kept may be any MDT's, so all have to be heard of.

@@ -13,6 +13,7 @@
 
 #include "client/base/abandoned_changes.h"
 #include "client/base/alarms.h"
+#include "client/base/idle_gate.h"
 #include "client/base/outstanding.h"
 #include "client/base/statistics.h"
 #include "client/cache/coherence.h"
@@ -63,6 +64,8 @@ class Client final : private MdsEvents {
   // The cluster map has listed that MDT. Any thread.
   bool knowsMdt(uint32_t mdt) const { return mdt == 0 || (mdt < kMdtsMax && knownMdts_[mdt]); }
   Coherence& coherence() { return coherence_; }
+  // With MdsClientOptions::idles, every operation must pass it.
+  IdleGate& idleGate() { return idleGate_; }
   const DataTags& dataTags() const { return dataTags_; }
   FileIo& files() { return files_; }
   FileLocks& locks() { return locks_; }
@@ -125,6 +128,10 @@ class Client final : private MdsEvents {
   void recalled(const std::vector<Recall>& recalls, Forgotten done) override;
   void trusted(uint16_t mdt, BootClock::time_point until) override;
   void lapsed(uint16_t mdt) override;
+  std::optional<std::vector<OpenFile>> beginIdle(uint16_t mdt,
+                                                 BootClock::duration unusedFor) override;
+  void delegationsLost(uint16_t mdt) override;
+  void endIdle(uint16_t mdt) override { idleGate_.open(mdt); }
   void denied(uint16_t mdt) override;
   void tellWrites(InodeId inode) override { inodes_.tellWrites(inode); }
   void grown(InodeId inode, uint64_t sizeBytes, std::function<void(bool)> done) override;
@@ -168,6 +175,7 @@ class Client final : private MdsEvents {
   Inodes inodes_{records_};
   HeldLocks heldLocks_{records_};
   Coherence coherence_;
+  IdleGate idleGate_;
   DataTags dataTags_;
   AbandonedChanges abandonedChanges_;
   Alarms alarms_;

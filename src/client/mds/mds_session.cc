@@ -269,6 +269,8 @@ kj::Promise<void> MdsSession::end(bool settled) {
   }
   if (link_.id == 0) co_return;
   ended_ = true;
+  if (options_.idles)
+    tasks_.add(timer_.afterDelay(renewal_.term() / 4).then([this] { renewal_.renewNow(); }));
   auto request = link_.connection->session->endRequest();
   request.setSettled(settled);
   try {

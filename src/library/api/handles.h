@@ -54,6 +54,10 @@ Result<T> runCall(const Actor& actor, const Make& make) {
   const auto session = actor.connection->session();
   if (!session) return session.error();
   Call call(**session, actor.identity, actor.umask, std::make_shared<Loop>());
+  const client::IdleGate::Use use(call.client().idleGate());
+  if (use.mustWait()) {
+    if (const auto woken = call.loop().run(call.wakeSessions()); !woken) return woken.error();
+  }
   return call.loop().run(make(call));
 }
 

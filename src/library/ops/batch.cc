@@ -46,6 +46,10 @@ Task<FilePtr> Batch::openForRead(BatchedRead& read) {
 }
 
 Task<size_t> Batch::perform(BatchedRead& read) {
+  const client::IdleGate::Use use(call_.client().idleGate());
+  if (use.mustWait()) {
+    if (const auto woken = co_await call_.wakeSessions(); !woken) co_return woken.error();
+  }
   FilePtr file = read.file;
   if (!file) {
     client::CallEvent event{.kind = client::CallEvent::Kind::kMetadata};

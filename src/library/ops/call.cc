@@ -39,6 +39,13 @@ client::CallPtr Call::context() const {
   return std::make_shared<client::CallContext>(client(), identity_, umask_);
 }
 
+Task<Done> Call::wakeSessions() {
+  auto replied = reply<Done>();
+  client().mds().wake();
+  client().idleGate().whenOpen([callback = replied.callback()] { callback(Done{}); });
+  co_return co_await replied;
+}
+
 Task<Found> Call::refresh(InodePtr inode) {
   Pin pin(client().inodes(), std::move(inode));
   auto replied = reply<client::Inodes::Taken>();

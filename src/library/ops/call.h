@@ -49,6 +49,9 @@ class Call {
     return replied;
   }
 
+  // Await it before anything else if IdleGate::Use::mustWait(). It takes a few seconds at most.
+  Task<Done> wakeSessions();
+
   // The inode with its present attributes.
   Task<Found> refresh(InodePtr inode);
 

@@ -63,7 +63,9 @@ client::MdsClientOptions mdsOptions(const Options& options, const std::string& u
           .node = options.node.empty() ? ownHostName() : options.node,
           .rack = options.rack,
           .keyring = keyring,
-          .uuid = uuid};
+          .uuid = uuid,
+          .idles = true,
+          .hasLifeline = true};
 }
 
 client::DataClientOptions dataOptions(const Options& options) {
@@ -212,6 +214,7 @@ void Session::end(std::chrono::milliseconds timeout) {
     client_.alarms().stop();
     if (auto* cache = client_.diskCache()) cache->stop();
     client_.mds().stop();
+    client_.idleGate().openAll();
   });
 }
 

@@ -40,9 +40,9 @@ kj::Promise<void> Lifeline::attach(MdsConnection& main, Offer offer, MdsServers&
   request.setToken(offer.token);
   request.setResetsMain(resetsMain);
   request.setPort(localPortOfStream(*own->stream));
-  auto lifeline = kj::heap<Lifeline>(*main.stream, kj::mv(own), resetsMain);
+  auto lifeline = std::make_shared<Lifeline>(*main.stream, kj::mv(own), resetsMain);
   const auto reply = co_await timer.timeoutAfter(MdsServers::kConnectTimeout, call.send());
-  if (reply.getOpened().getError() == 0) main.lifeline = kj::mv(lifeline);
+  if (reply.getOpened().getError() == 0) main.lifeline = std::move(lifeline);
 }
 
 Lifeline::Lifeline(kj::AsyncIoStream& main, kj::Own<MdsConnection> own, bool resetsMain)

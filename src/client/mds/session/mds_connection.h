@@ -6,6 +6,7 @@
 #include <kj/async-io.h>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -44,7 +45,7 @@ struct MdsConnection : kj::Refcounted {
   // A map update that overtook the reply to openSession. Its call waits for the fulfiller.
   kj::Own<rpc::MapUpdate::Reader> earlyUpdate;
   kj::Own<kj::PromiseFulfiller<void>> earlyUpdateTaken;
-  kj::Own<Lifeline> lifeline;  // may be null; refers to `stream`
+  std::shared_ptr<Lifeline> lifeline;  // may be null; refers to `stream`
 };
 
 }  // namespace trainfs::client

@@ -44,8 +44,8 @@ class SessionLink final : public kj::TaskSet::ErrorHandler {
   kj::Own<MdsConnection> connection;  // with an open session; otherwise null
   uint64_t id = 0;                    // 0: there is no session to resume
   uint64_t incarnation = 0;           // counts sessions, not connections
-  bool denied = false;  // the servers have refused the key for so long that calls fail
-  bool idle = false;    // the session has given up its lease; SessionRenewal changes this
+  bool denied = false;          // the servers have refused the key for so long that calls fail
+  bool idle = false;            // the session has given up its lease; SessionRenewal changes this
   bool awaitsLifeline = false;  // a new session must not get delegations without one
 
  private:

@@ -38,8 +38,8 @@ void SessionRenewal::start(const MdsSessionRecord& session, kj::Duration term,
 }
 
 // The MDS started the lease when it received the request, or later. The client needs the last
-// quarter to invalidate the kernel's caches, which are in use until then. Without those, a margin for
-// the rates of the clocks is enough.
+// quarter to invalidate the kernel's caches, which are in use until then. Without those, a margin
+// for the rates of the clocks is enough.
 void SessionRenewal::extend(BootClock::time_point sent) {
   const auto until = sent + bootDurationOf(options_.idles ? term_ * 9 / 10 : term_ * 3 / 4);
   if (record_)

@@ -1,6 +1,7 @@
 // The parts of an MDS session, each without a server and with a clock that the test advances.
 #include <catch2/catch_test_macros.hpp>
 
+#include "client/base/idle_gate.h"
 #include "client/mds/session/call_runner.h"
 #include "client/mds/session/mds_callback.h"
 
@@ -106,6 +107,63 @@ TEST_CASE("a resumed session resends a mutation with its slot and sequence", "[c
   rig.first.reply->fulfill();
   CHECK(finished.poll(rig.io.waitScope));
   CHECK(rig.first.error == 0);
+}
+
+// Accepts every request to become idle.
+struct IdlingSession final : rpc::Session::Server {
+  explicit IdlingSession(std::vector<bool>& asked) : asked(asked) {}
+  kj::Promise<void> renew(RenewContext context) override {
+    const bool idle = context.getParams().getIdle();
+    asked.push_back(idle);
+    auto results = context.getResults();
+    results.setValid(true);
+    results.setMayIdle(true);
+    results.setIdle(idle);
+    results.setLostDelegations(true);
+    return kj::READY_NOW;
+  }
+  std::vector<bool>& asked;
+};
+
+TEST_CASE("an unused session gives up its lease, and renews it before its next call", "[client]") {
+  std::vector<bool> asked;
+  PartsRig rig;
+  rig.options.idles = true;
+  rig.connection->session = rpc::Session::Client(kj::heap<IdlingSession>(asked));
+  rig.connect(/*fresh=*/true);
+  rig.renewal.allowIdling(true);
+  const auto renewing = rig.renewal.renewUntilRefused(*rig.connection).eagerlyEvaluate(nullptr);
+  for (int second = 0; second < 200; second += 5) rig.pass(5 * kj::SECONDS);
+  CHECK(asked == std::vector{true});
+  CHECK(rig.events.trustedUntil < BootClock::now());
+  CHECK(rig.events.lapses == 0);
+
+  rig.submit(rig.first);
+  CHECK(asked == std::vector{true, false});
+  CHECK(rig.events.lapses == 1);  // for the lost delegations
+  CHECK(rig.first.sends.size() == 1);
+  rig.pass(5 * kj::SECONDS);
+  CHECK(asked == std::vector{true, false, false});
+}
+
+TEST_CASE("an operation waits until every idle session is awake", "[client]") {
+  IdleGate gate;
+  {
+    const IdleGate::Use running(gate);
+    CHECK(!running.mustWait());
+    CHECK(!gate.close(0, {}));
+  }
+  CHECK(!gate.close(0, std::chrono::hours(1)));
+  REQUIRE(gate.close(0, {}));
+  REQUIRE(gate.close(1, {}));
+  const IdleGate::Use waiting(gate);
+  REQUIRE(waiting.mustWait());
+  bool hasPassed = false;
+  gate.whenOpen([&] { hasPassed = true; });
+  gate.open(0);
+  CHECK(!hasPassed);
+  gate.open(1);
+  CHECK(hasPassed);
 }
 
 TEST_CASE("a new session fails the mutations that were sent, and sends the others", "[client]") {
