@@ -2,7 +2,15 @@
 
 import random
 
-from . import backup_actions, dataset_actions, disk_faults, home_actions, private_actions, slots  # noqa: F401 (kinds)
+from . import (  # noqa: F401 (kinds)
+    backup_actions,
+    dataset_actions,
+    disk_faults,
+    home_actions,
+    private_actions,
+    slots,
+    worker_actions,
+)
 from .actions import Action, MigrateToPool
 from .base import Failure
 from .clients import Client, Mount
