@@ -17,6 +17,7 @@
 #include <mutex>
 #include <system_error>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "auth/audit.h"
@@ -51,6 +52,7 @@ struct Entrant {
   GateClock::time_point idleSince = arrival;
   Phase phase = Phase::kSilent;
   std::unique_ptr<Handshake> handshake;  // from its first turn on
+  bool hasSkippedQueue = false;
   GateShares::Cpu cpu{0};
   size_t discardedBytes = 0;
 };
@@ -241,10 +243,14 @@ Gate::State::Opening Gate::State::peekOpening(const Entrant& entrant) const {
   return isTls ? Opening::kTls : Opening::kPlain;
 }
 
+// The second step completes a handshake, and does not wait for a turn. Otherwise a long queue would
+// make peers time out after the gate has done most of their work.
 void Gate::State::onEvent(Position position) {
   Entrant& entrant = position->second;
   if (entrant.phase == Entrant::Phase::kSilent)
     onOpening(position, peekOpening(entrant));
+  else if (entrant.phase == Entrant::Phase::kTls && !std::exchange(entrant.hasSkippedQueue, true))
+    advance(position);
   else if (entrant.phase == Entrant::Phase::kTls)
     markReady(position);
   else if (discardInput(entrant))

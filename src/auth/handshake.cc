@@ -106,6 +106,7 @@ struct Handshake::State {
   Step result = Step::kFailed;  // in kOver
   // The initial text is for a caller that stops waiting.
   std::string error = "the TLS handshake timed out";
+  bool isPeerBusy = false;
   std::string verdict;  // that a server sends
   Secured secured;
 
@@ -239,6 +240,7 @@ Step Handshake::State::failForAlert(int alert) {
     case SSL_AD_NO_APPLICATION_PROTOCOL:
       return end(Step::kFailed, "that port belongs to another service; check the address");
     case SSL_AD_INTERNAL_ERROR:
+      isPeerBusy = true;
       return end(Step::kFailed, peerName() + " is busy with other new connections; try again");
     default:
       return end(Step::kFailed, peerName() + " ended the TLS handshake: " + takeOpenSslError());
@@ -276,6 +278,10 @@ Step Handshake::step() {
 
 const std::string& Handshake::error() const {
   return state_->error;
+}
+
+bool Handshake::isPeerBusy() const {
+  return state_->isPeerBusy;
 }
 
 PeerKey Handshake::peer() const {

@@ -58,6 +58,8 @@ class Handshake {
   Step step();
   // After a failure: what is wrong and what to do.
   const std::string& error() const;
+  // After kFailed: the peer has declined because of other handshakes.
+  bool isPeerBusy() const;
   // After kRefused: the peer's key, if its certificate was genuine.
   PeerKey peer() const;
   Secured take();  // after kDone

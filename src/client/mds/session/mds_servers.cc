@@ -21,6 +21,8 @@ namespace {
 
 // How long a renewal goes without a reply before the client asks the other servers who leads.
 constexpr auto kRenewalSilenceMax = 500 * kj::MILLISECONDS;
+// An MDS gives a handshake this long.
+constexpr auto kContactTimeoutMax = 10 * kj::SECONDS;
 constexpr size_t kToldServersMax = 16;
 // How long a new mount waits for the other servers of its source once a file system that is in use
 // has replied.
@@ -54,7 +56,7 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::findLeader(Open open, OnFailure 
     std::string denial;
     // A server that drops a handshake looks like one without a key, but not for long.
     const bool isEarly = timer_.now() - begun < kRetryDelayMax;
-    bool quiet = false;
+    bool quiet = false, timedOut = false;
     for (auto& server : candidates()) {
       const auto name = fmt::format("{}:{}: ", server.host, server.port);
       std::string reason;
@@ -77,6 +79,7 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::findLeader(Open open, OnFailure 
           co_return kj::mv(connection);
         }
       } catch (const kj::Exception& exception) {
+        timedOut |= exception.getType() == kj::Exception::Type::OVERLOADED;
         reason = auth::accessDenial(exception);
         quiet |= isEarly && !reason.empty();
         if (reason.empty()) {
@@ -96,6 +99,10 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::findLeader(Open open, OnFailure 
     if (!failure.denied && !quiet && !std::exchange(told, true))
       spdlog::warn("no MDS session yet, retrying: {}", failure.reasons);
     answered &= !failure.denied;
+    // The leader may be busy with thousands of handshakes. If several servers fail while another
+    // replies, they are more likely down.
+    if (timedOut && (followers == 0 || followers + 1 == std::ssize(candidates())))
+      contactTimeout_ = kj::min(contactTimeout_ * 2, kContactTimeoutMax);
     co_await pause(delay);
     delay = kj::min(delay * 2, answered ? kElectionDelayMax : kRetryDelayMax);
   }
@@ -118,6 +125,7 @@ void MdsServers::endSearch() {
   leader_.reset();
   unreachable_.reset();
   parked_.clear();
+  contactTimeout_ = kConnectTimeout;
 }
 
 kj::Promise<kj::Own<MdsConnection>> MdsServers::contact(HostPort server) {
@@ -142,7 +150,7 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::contact(HostPort server) {
 kj::Promise<kj::Own<kj::AsyncIoStream>> MdsServers::dial(HostPort server) {
   if (!connect_) co_return co_await connectByName(network_, timer_, server, kConnectTimeout);
   auto addresses = co_await resolveServer(timer_, server, kLookUpWait);
-  co_return co_await timer_.timeoutAfter(kConnectTimeout, connect_(std::move(addresses)));
+  co_return co_await timer_.timeoutAfter(contactTimeout_, connect_(std::move(addresses)));
 }
 
 kj::Promise<kj::Own<MdsConnection>> MdsServers::connectTo(HostPort server) {
@@ -168,7 +176,7 @@ kj::Promise<void> MdsServers::greet(MdsConnection& connection) {
   auto request = makeHelloRequest(connection.mds);
   encodeFileSystemId(identity_, request.initExpected());
   if (keyring_) request.setPolicyVersion(keyring_->policyVersion());
-  auto hello = co_await timer_.timeoutAfter(kConnectTimeout, request.send());
+  auto hello = co_await timer_.timeoutAfter(contactTimeout_, request.send());
   if (auto mismatch = protocolMismatch(hello); !mismatch.empty())
     connection.wrong = std::move(mismatch);
   else if (hello.getFsname() != fsname_.c_str())

@@ -74,7 +74,7 @@ kj::Promise<void> SessionRenewal::renewUntilRefused(MdsConnection& connection) {
     const bool asksIdle = staysIdle();
     request.setIdle(asksIdle);
     auto renewed =
-        co_await timer_.timeoutAfter(term_ / 2, request.send())
+        co_await timeout_.limit(term_ / 2, request.send())
             .exclusiveJoin(servers_.whenReplaced(connection).then([]() -> kj::Promise<Renewed> {
               return KJ_EXCEPTION(
                   DISCONNECTED,

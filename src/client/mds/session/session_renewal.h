@@ -9,6 +9,7 @@
 #include "client/mds/session/mds_servers.h"
 #include "client/mds/session/session_link.h"
 #include "client/records/records.h"
+#include "trainfs/base/growing_timeout.h"
 
 namespace trainfs::client {
 
@@ -67,6 +68,7 @@ class SessionRenewal {
   const MdsClientOptions& options_;
   MdsEvents& events_;
   kj::Timer& timer_;
+  GrowingTimeout timeout_{timer_, 4};  // resuming costs a slow MDS far more than a late renewal
   kj::Duration term_ = 10 * kj::SECONDS;
   kj::Own<kj::PromiseFulfiller<void>> renewNow_;
   kj::Promise<void> lapse_ = nullptr;
