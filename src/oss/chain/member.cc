@@ -70,6 +70,13 @@ Task<> Backoff::wait() {
   next_ = std::min(2 * next_, std::chrono::milliseconds(50));
 }
 
+Task<> Backoff::waitLonger(const ChainEpoch& epoch) {
+  const auto pause = std::min(waited_ / 4, std::chrono::milliseconds(1000));
+  if (pause <= next_) co_return co_await wait();
+  co_await sleepIn(reactor_, epoch, pause);
+  waited_ += pause;
+}
+
 Member::Member(MemberContext context)
     : MemberContext(std::move(context)),
       marks(reactor, index),
@@ -150,6 +157,8 @@ Task<PeerReply> Member::call(ChainEpoch& epoch, size_t position, PeerRequest req
       spdlog::warn("{}: chain {}: OST {} does not respond; reporting it to the MDS", name,
                    chainName(epoch.row.id), request.ost);
       board.report(epoch, kUnreachable, request.ost);
+    } else if (request.op == PeerOp::kList) {
+      co_await backoff.waitLonger(epoch);
     } else {
       co_await backoff.wait();
     }

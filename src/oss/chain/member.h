@@ -62,6 +62,8 @@ class Backoff {
  public:
   explicit Backoff(Reactor& reactor) : reactor_(reactor) {}
   Task<> wait();
+  // The pause goes on growing, to a second. For a wait that thousands of chains may share.
+  Task<> waitLonger(const ChainEpoch& epoch);
   std::chrono::milliseconds waited() const { return waited_; }
 
  private:

@@ -1,5 +1,6 @@
 #include "oss/peer/peer_client.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -11,6 +12,10 @@
 namespace trainfs::oss {
 
 constexpr std::chrono::seconds kPeerRefusalLogEvery{60};
+constexpr std::chrono::minutes kSlowPeerMemory{5};
+constexpr uint32_t kSlowPeerPatienceMax = 8;
+constexpr std::chrono::seconds kUnsharedListingsFor{10};
+constexpr uint32_t kLinkForAnyOst = UINT32_MAX;
 
 PeerClient::PeerClient(Reactor& reactor, std::shared_ptr<auth::Keyring> keyring)
     : reactor_(reactor), keyring_(std::move(keyring)), hasKey_(keyring_->credential() != nullptr) {}
@@ -21,15 +26,35 @@ Task<PeerReply> PeerClient::call(const PeerAddress& to, const PeerRequest& reque
   const uint16_t port = to.ports[workerOf(request.object, static_cast<uint32_t>(to.ports.size()))];
   // Until a tick has seen a key, all requests share the connections that ask for encryption.
   const bool encrypt = !request.inClear || !hasKey_;
-  auto& entry = links_[{request.ost, request.hops, encrypt, port, to.host}];
+  const Server server{to.host, port};
+  const bool shares = request.op == PeerOp::kList && !unsharedUntil_.contains(server);
+  auto& entry = links_[{shares ? kLinkForAnyOst : request.ost, request.hops, encrypt, port, to.host}];
   if (entry && entry->isRetiring()) retiring_.push_back(std::exchange(entry, nullptr));
   if (!entry || entry->mayBeReplaced()) {
-    entry = std::make_shared<PeerLink>(reactor_, keyring_,
-                                       PeerLink::Target{to.host, port, attempts_++, encrypt});
+    const auto slow = slow_.find(server);
+    const uint32_t patience = slow == slow_.end() ? 1 : slow->second.patience;
+    entry = std::make_shared<PeerLink>(
+        reactor_, keyring_, PeerLink::Target{to.host, port, attempts_++, encrypt, patience});
     spawn(run(entry, request.ost));
   }
   const auto link = entry;
-  co_return co_await link->call(request, ended);
+  auto reply = co_await link->call(request, ended);
+  noteOutcome(server, *link, reply.error);
+  if (shares && reply.error == ECONNRESET)
+    unsharedUntil_[server] = std::chrono::steady_clock::now() + kUnsharedListingsFor;
+  co_return reply;
+}
+
+void PeerClient::noteOutcome(const Server& server, const PeerLink& link, int error) {
+  if (error == ETIMEDOUT && link.hasTimedOut()) {
+    Slowness& slow = slow_[server];
+    slow.awaitsReply = true;
+    slow.timedOutAt = std::chrono::steady_clock::now();
+  } else if (error == 0) {
+    const auto slow = slow_.find(server);
+    if (slow != slow_.end() && std::exchange(slow->second.awaitsReply, false))
+      slow->second.patience = std::min(2 * slow->second.patience, kSlowPeerPatienceMax);
+  }
 }
 
 Task<> PeerClient::run(std::shared_ptr<PeerLink> link, uint32_t ost) {
@@ -49,6 +74,9 @@ void PeerClient::cancelEnded() {
 
 void PeerClient::tick() {
   hasKey_ = keyring_->credential() != nullptr;
+  const auto now = std::chrono::steady_clock::now();
+  std::erase_if(slow_, [&](const auto& each) { return now - each.second.timedOutAt > kSlowPeerMemory; });
+  std::erase_if(unsharedUntil_, [&](const auto& each) { return each.second < now; });
   for (const auto& link : retiring_) link->tick();
   std::erase_if(retiring_, [](const auto& link) { return !link->isRetiring(); });
   for (const auto& [key, link] : links_) link->tick();

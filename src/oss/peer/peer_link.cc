@@ -54,14 +54,15 @@ PeerLink::PeerLink(Reactor& reactor, std::shared_ptr<auth::Keyring> keyring, Tar
       sendOver_(reactor) {}
 
 bool PeerLink::mayBeReplaced() const {
-  const auto pause = refusal_.empty() ? kReconnectAfter : kReconnectAfterRefusal;
+  const auto pause = refusal_.empty() && !peerIsBusy_ ? kReconnectAfter : kReconnectAfterRefusal;
   return closedAt_ && std::chrono::steady_clock::now() - *closedAt_ >= pause;
 }
 
 // While keys change, one end may have an older policy for some seconds, which must not take a
-// member out of its chains. A server whose key is really invalid loses its lease.
+// member out of its chains. A server whose key is really invalid loses its lease. A server that
+// says that it is busy is not unreachable either.
 int PeerLink::errorOfUnsent() const {
-  return refusal_.empty() ? EHOSTUNREACH : EAGAIN;
+  return refusal_.empty() && !peerIsBusy_ ? EHOSTUNREACH : EAGAIN;
 }
 
 Task<PeerReply> PeerLink::call(const PeerRequest& request, const std::atomic<bool>& ended) {
@@ -106,7 +107,9 @@ void PeerLink::tick() {
     hung |= ++call->ticks > kCallTicksMax * (call->request->hops + 1U);
     blocksCancelled |= call->reply && ++call->ticksCancelled > 1;
   }
-  if (silentTicks_ >= kSilentTicksMax || hung)
+  const bool silent = silentTicks_ >= kSilentTicksMax * target_.patience;
+  timedOut_ |= silent;
+  if (silent || hung)
     close(ETIMEDOUT);
   else if (blocksCancelled || idleTicks_ >= kIdleTicksMax || (retiring_ && calls_.empty()))
     close(ECONNRESET);
@@ -172,6 +175,7 @@ Task<auth::Handshake::Step> PeerLink::authenticate() {
   }
   if (step == Step::kDone) stream_->secure(handshake.take());
   if (step == Step::kRefused) refusal_ = handshake.error();
+  peerIsBusy_ = handshake.isPeerBusy();
   if (step == Step::kFailed)
     spdlog::debug("connection to the OSS at {}:{}: {}", target_.host, target_.port,
                   handshake.error());

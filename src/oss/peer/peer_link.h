@@ -24,6 +24,7 @@ class PeerLink {
     uint16_t port = 0;
     uint32_t attempt = 0;  // chooses among the addresses of a host name
     bool encrypt = false;  // even if the policy does not require it, provided both ends have keys
+    uint32_t patience = 1;  // multiplies the silence after which calls time out
   };
   PeerLink(Reactor& reactor, std::shared_ptr<auth::Keyring> keyring, Target target);
   PeerLink(const PeerLink&) = delete;
@@ -41,6 +42,7 @@ class PeerLink {
   bool mayBeReplaced() const;
   // New calls must use another link. This one closes itself when its calls are over.
   bool isRetiring() const { return retiring_ && !closedAt_; }
+  bool hasTimedOut() const { return timedOut_; }
   // Why one end has refused the other's key, or its absence. Empty if that has not happened.
   const std::string& refusal() const { return refusal_; }
 
@@ -71,7 +73,8 @@ class PeerLink {
   const Target target_;
   std::unique_ptr<Stream> stream_;
   std::string refusal_;
-  bool greeted_ = false, retiring_ = false;
+  bool greeted_ = false, retiring_ = false, timedOut_ = false;
+  bool peerIsBusy_ = false;  // it has declined the handshake because of other handshakes
   Calls calls_;
   uint64_t nextId_ = 1, nextToSend_ = 1;
   Event queued_;  // pulses
