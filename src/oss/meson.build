@@ -30,6 +30,7 @@ oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_peer_
 
 oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',
   'control/session_checks.cc', 'control/chain_agent.cc', 'control/known_rows.cc', 'control/addresses.cc', 'control/disk_watch.cc',
+  'control/leader_watch.cc', 'control/lease_renewals.cc',
   include_directories: includes,
   dependencies: [oss_core, rpc, auth_rpc, host_counters])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc, auth_rpc, host_counters])

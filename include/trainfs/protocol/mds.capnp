@@ -41,7 +41,8 @@ interface Mds {
 
   registerOst @2 (request :Oss.OstRegistration, control :Oss.OssControl)
       -> (error :UInt16, message :Text, lease :Oss.OstLease, chainVersion :UInt32,
-          termMilliseconds :UInt32, chains :Oss.ChainUpdate, grantEra :UInt64);
+          termMilliseconds :UInt32, chains :Oss.ChainUpdate, grantEra :UInt64, registration :UInt64);
+  # registration: for Oss.OstRenewal. 0: the server takes no batches of renewals.
   # chains: from MDT0. The OST applies it, and the grant era (OssControl.setGrantEra), before it uses the lease.
   # error: EEXIST (that index belongs to another target), ESTALE (an older copy of the target: see OstRegistration.start),
   # EINVAL (wrong fsname or malformed), EBUSY (the target is

@@ -128,11 +128,21 @@ struct ConnectionStats {
   refusedAgoSeconds @3 :UInt32;  # age of the last refusal, if there was one
 }
 
+const renewalsPerCallMax :UInt32 = 256;
+
+struct OstRenewal {
+  index @0 :UInt32;
+  registration @1 :UInt64;  # from the reply to Mds.registerOst
+  stats @2 :OstStats;
+}
+
 interface OstLease {
   # Implemented by the MDS, held by an OSS for one OST. Lost with the connection: register again.
 
-  renew @0 (stats :OstStats, policyVersion :UInt64) -> (chainVersion :UInt32, mdts :List(Mdt), policy :Data,
-                                                       featureLevel :UInt32);
+  renew @0 (stats :OstStats, policyVersion :UInt64, batch :List(OstRenewal))
+      -> (chainVersion :UInt32, mdts :List(Mdt), policy :Data, featureLevel :UInt32, chainVersions :List(UInt32));
+  # batch: if it is not empty, the call renews these leases of the same OSS instead of this one, which may have ended.
+  # chainVersions: one for each entry of `batch`; 0: that lease has ended.
   # policy: as in Mds.hello.
   # featureLevel: of MDT0 only, the level in use. Programs that do not support level 11 send 0.
   # mdts: of MDT0 only, all that there are. The OST is to be registered with each.

@@ -20,6 +20,7 @@ namespace trainfs::oss {
 namespace {
 
 constexpr kj::Duration kRepeatReportsAfter = 250 * kj::MILLISECONDS;
+constexpr kj::Duration kRepeatReportsAfterMax = 2 * kj::SECONDS;
 constexpr kj::Duration kResignTimeout = 2 * kj::SECONDS;
 
 void encodeScrub(const ScrubStatus& in, rpc::ScrubStatus::Builder out) {
@@ -116,8 +117,12 @@ kj::Promise<void> ChainAgent::watch(rpc::OstLease::Client lease, std::string mds
   }
 }
 
+// A report that has had no effect yet is repeated less and less often, because a slow MDS is the
+// usual reason.
 kj::Promise<void> ChainAgent::sendReports(rpc::OstLease::Client lease) {
-  for (;;) {
+  std::vector<ChainReport> sent;
+  auto pause = kRepeatReportsAfter;
+  for (auto repeatAt = timer_.now();;) {
     auto woken = kj::newPromiseAndCrossThreadFulfiller<void>();
     {
       const std::scoped_lock lock(mutex_);
@@ -126,7 +131,9 @@ kj::Promise<void> ChainAgent::sendReports(rpc::OstLease::Client lease) {
     // A resignation is held back until then.
     const bool lent = ost_.chains.loansUntil() >= std::chrono::steady_clock::now();
     const auto reports = ost_.chains.reports();
-    if (!reports.empty()) {
+    const bool hasNews = std::ranges::any_of(
+        reports, [&](const ChainReport& each) { return !std::ranges::binary_search(sent, each); });
+    if (hasNews || (!reports.empty() && timer_.now() >= repeatAt)) {
       auto request = lease.reportChainsRequest();
       auto list = request.initReports(std::min<size_t>(reports.size(), rpc::CHAINS_PER_OST_MAX));
       for (uint32_t i = 0; i < list.size(); ++i) {
@@ -136,9 +143,13 @@ kj::Promise<void> ChainAgent::sendReports(rpc::OstLease::Client lease) {
         list[i].setSuspect(reports[i].suspect);
       }
       co_await request.send();
+      sent = reports;
+      std::ranges::sort(sent);
+      pause = hasNews ? kRepeatReportsAfter : std::min(2 * pause, kRepeatReportsAfterMax);
+      repeatAt = timer_.now() + pause;
     }
-    if (lent || !reports.empty())
-      woken.promise = woken.promise.exclusiveJoin(timer_.afterDelay(kRepeatReportsAfter));
+    if (lent) woken.promise = woken.promise.exclusiveJoin(timer_.afterDelay(kRepeatReportsAfter));
+    if (!reports.empty()) woken.promise = woken.promise.exclusiveJoin(timer_.atTime(repeatAt));
     co_await woken.promise;
   }
 }

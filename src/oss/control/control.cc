@@ -152,6 +152,15 @@ void Control::addLink(uint16_t mdt, std::vector<std::string> servers) {
         if (!client) return std::nullopt;
         return *client;
       });
+  const auto isReplica = [this, mdt](LeaderWatch::Hello hello) {
+    return hello.getMdtIndex() == mdt &&
+           whyStranger(decodeFileSystemId(hello.getIdentity()), mdt).empty();
+  };
+  link.watch = std::make_unique<LeaderWatch>(
+      timer_, LeaderWatch::Replicas{[this, &link] { return nodesOf(link); },
+                                    [this](std::string node) { return connect(std::move(node)); },
+                                    isReplica});
+  link.renewals = std::make_unique<LeaseRenewals>(timer_);
   tasks_.add(link.checks->run());
   tasks_.add(keepConnected(link));
 }
@@ -168,8 +177,13 @@ std::vector<std::string> Control::nodesOf(const Link& link) const {
   return nodes;
 }
 
-kj::Duration Control::patienceWith(const Link& link) const {
-  return nodesOf(link).size() > 1 ? kSilenceMax : kCallMax;
+kj::Promise<kj::Own<kj::AsyncIoStream>> Control::connect(std::string node) {
+  HostPort place;
+  KJ_REQUIRE(parseHostPort(node, kDefaultMdsPort, place), "the address is malformed");
+  auto addresses = co_await resolveServer(timer_, place, kLookUpWait);
+  co_return co_await connectTimeout_.limit(
+      kConnectMax,
+      auth::connectRpc(io_, config_.keyring, std::move(addresses), auth::PlainPort::kAny));
 }
 
 kj::Promise<void> Control::keepConnected(Link& link) {
@@ -177,10 +191,12 @@ kj::Promise<void> Control::keepConnected(Link& link) {
   for (size_t attempt = 0;; ++attempt) {
     auto nodes = nodesOf(link);
     prefetchServers(nodes);
+    if (const auto leader = link.watch->takeLeader())
+      attempt = std::ranges::find(nodes, *leader) - nodes.begin();
     std::string node = nodes[attempt % nodes.size()], why;
     bool denied = false;
     try {
-      co_await holdConnection(link, node);
+      co_await link.watch->run(node).exclusiveJoin(holdConnection(link, node));
     } catch (const kj::Exception& exception) {
       denied = noteDenial(link, exception);
       why = words(exception);
@@ -200,6 +216,7 @@ kj::Promise<void> Control::keepConnected(Link& link) {
     link.reported |= !denied;
     if (served) backoff = kBackoffLeast;
     if (denied) backoff = kDeniedBackoff;
+    if (link.watch->knowsLeader()) continue;
     if ((attempt + 1) % nodes.size() != 0) continue;  // the next one may lead
     co_await timer_.afterDelay(randomDelay(backoff / 2, backoff));
     backoff = std::min(backoff * 2, kBackoffMost);
@@ -236,13 +253,8 @@ void Control::warnIfUnprotected() {
 // Returns if the MDS has refused all OSTs for a while; else ends by an exception.
 kj::Promise<void> Control::holdConnection(Link& link, std::string node) {
   link.node = node;
-  HostPort place;
-  KJ_REQUIRE(parseHostPort(node, kDefaultMdsPort, place), "the address is malformed");
-  auto addresses = co_await resolveServer(timer_, place, kLookUpWait);
   link.credential = config_.keyring->credential();
-  auto stream = co_await timer_.timeoutAfter(
-      kConnectMax,
-      auth::connectRpc(io_, config_.keyring, std::move(addresses), auth::PlainPort::kAny));
+  auto stream = co_await connect(node).attach(link.watch->awaitReply());
   link.authenticated = auth::isAuthenticated(*stream);
   std::string host = config_.advertisedHost.empty() ? localHostOf(*stream) : config_.advertisedHost;
   capnp::TwoPartyClient client(*stream);
@@ -260,7 +272,9 @@ kj::Promise<void> Control::greet(Link& link, rpc::Mds::Client mds) {
   auto helloRequest = makeHelloRequest(mds);
   encodeFileSystemId(expectedIdentity(link.mdt), helloRequest.initExpected());
   helloRequest.setPolicyVersion(config_.keyring->policyVersion());
-  auto hello = co_await timer_.timeoutAfter(patienceWith(link), helloRequest.send());
+  const auto awaited = link.watch->awaitReply();
+  auto hello = co_await helloRequest.send();
+  link.watch->setTerm(hello.getTerm());
   const auto mismatch = protocolMismatch(hello);
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   KJ_REQUIRE(hello.getMdtIndex() == link.mdt, "the MDS serves a different MDT",
@@ -357,7 +371,8 @@ kj::Promise<void> Control::keepRegistered(Link& link, Registration& own, rpc::Md
     // A lease that another server of the target holds runs out. All else changes with the MDS: an
     // operator who brings the right one back has nothing to do here.
     bool lasting = refused != 0 && refused != EBUSY;
-    co_await timer_.afterDelay(lasting ? kRefusedMax : kBackoffMost);
+    const auto pause = std::max(kBackoffMost, kRetryPerOst * std::ssize(osts_));
+    co_await timer_.afterDelay(lasting ? kRefusedMax : randomDelay(pause / 2, pause));
     auto isRegistered = [](const Registration& each) { return each.client.has_value(); };
     if (lasting && std::ranges::none_of(link.osts, isRegistered)) co_return;
   }
@@ -370,11 +385,12 @@ kj::Promise<void> Control::stayWithdrawn(Link& link, const Ost& ost, rpc::Mds::C
     request.setUuid(ost.target.uuid.c_str());
     request.setFault(ost.disk.fault.c_str());
     try {
-      co_await timer_.timeoutAfter(patienceWith(link), request.send().ignoreResult());
+      const auto awaited = link.watch->awaitReply();
+      co_await request.send().ignoreResult();
     } catch (const kj::Exception& exception) {
       if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED) throw;
     }
-    co_await timer_.afterDelay(kRenewEvery);
+    co_await timer_.afterDelay(LeaseRenewals::kInterval);
   }
 }
 
@@ -391,9 +407,10 @@ kj::Promise<void> Control::keepRenewing(Link& link, Registration& own, bool& rep
     disk.changed.add(&diskChanged, [&diskChanged] { diskChanged.fulfiller->fulfill(); });
     KJ_DEFER(disk.changed.remove(&diskChanged));
     link.served = true;
+    const auto due = link.renewals->nextDue();
     co_await renew(link, own);
     reported = false;
-    co_await timer_.afterDelay(kRenewEvery)
+    co_await timer_.atTime(due)
         .exclusiveJoin(kj::mv(filling.promise))
         .exclusiveJoin(kj::mv(diskChanged.promise));
   }
@@ -427,13 +444,12 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   }
   co_await writeStart(own, &ObjectIndex::beginStart);
   ost.grantEras[own.mdt].beginRegistration();
-  auto sent = std::chrono::steady_clock::now();
-  auto response = co_await offerStart(own, mds, host);
+  SteadyTime sent;
+  auto response = co_await offerStart(own, mds, host, sent);
   while (response.getError() == 0 && !index.accepted(own.mdt)) {
     co_await writeStart(own, &ObjectIndex::noteAccepted);
     if (index.accepted(own.mdt)) break;
-    sent = std::chrono::steady_clock::now();
-    response = co_await offerStart(own, mds, host);
+    response = co_await offerStart(own, mds, host, sent);
   }
   if (response.getError() != 0) {
     noteRefusal(own, response.getError(), response.getMessage().cStr());
@@ -443,6 +459,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   if (own.mdt == 0) agents_[own.number]->apply(response.getChains(), hostOf(links_.at(0).node));
   own.client = response.getLease();
   own.termMilliseconds = response.getTermMilliseconds();
+  own.numberAtMds = response.getRegistration();
   own.refusal.clear();
   if (own.mdt == 0) ost.chainVersion = response.getChainVersion();
   links_.at(own.mdt).checks->clearCache();
@@ -453,12 +470,19 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
 }
 
 kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rpc::Mds::Client mds,
-                                                     std::string host) {
+                                                     std::string host, SteadyTime& sent) {
   auto& ost = *osts_[own.number];
-  size_t& offers = links_.at(own.mdt).offers;
-  while (offers >= kOffersMax) co_await timer_.afterDelay(5 * kj::MILLISECONDS);
-  ++offers;
-  KJ_DEFER(--offers);
+  Link& link = links_.at(own.mdt);
+  while (link.offers >= kOffersMax) {
+    auto turn = kj::newPromiseAndFulfiller<void>();
+    link.waitingOffers.push_back(kj::mv(turn.fulfiller));
+    co_await turn.promise;
+  }
+  ++link.offers;
+  const auto slot = kj::defer([&link] {
+    --link.offers;
+    for (auto& waiter : std::exchange(link.waitingOffers, {})) waiter->fulfill();
+  });
   auto request = mds.registerOstRequest();
   auto registration = request.initRequest();
   registration.setFsname(ost.target.fsname.c_str());
@@ -484,21 +508,27 @@ kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rp
   if (own.mdt == 0) agent.describe(registration);
   request.setControl(
       makeOssControl(own.number, ost, own.mdt, sessions_, workers_, agent.scrubber()));
-  co_return co_await timer_.timeoutAfter(kCallMax, request.send());
+  const auto awaited = link.watch->awaitReply();
+  sent = std::chrono::steady_clock::now();
+  co_return co_await request.send();
 }
 
 kj::Promise<void> Control::renew(Link& link, Registration& own) {
-  auto request = own.client->renewRequest();
-  KJ_REQUIRE(fillStats(own, request.initStats()), "statvfs failed");
+  auto stats = kj::heap<capnp::MallocMessageBuilder>(128);
+  KJ_REQUIRE(fillStats(own, stats->initRoot<rpc::OstStats>()), "statvfs failed");
   auto sent = std::chrono::steady_clock::now();
-  request.setPolicyVersion(config_.keyring->policyVersion());
-  auto response = co_await timer_.timeoutAfter(patienceWith(link), request.send());
+  const auto awaited = link.watch->awaitReply();
+  auto renewing = link.renewals->renew({*own.client, osts_[own.number]->target.index,
+                                        own.numberAtMds, kj::mv(stats),
+                                        config_.keyring->policyVersion()});
+  const auto renewed = co_await renewing;
+  const auto& response = *renewed.reply;
   learnPolicy(link, response.getPolicy());
   link.denial.clear();
   leaseOf(own).extendTo(endOfLease(own, sent));
   if (own.mdt != 0) co_return;
   warnIfUnprotected();
-  osts_[own.number]->chainVersion = response.getChainVersion();
+  osts_[own.number]->chainVersion = renewed.chainVersion;
   osts_[own.number]->index->allowLog(response.getFeatureLevel() >= kLevelWriteBehind);
   osts_[own.number]->chains.allowCursors(response.getFeatureLevel() >= kLevelScale);
   learnMdts(own.number, response.getMdts());

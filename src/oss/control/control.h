@@ -21,6 +21,8 @@
 #include "mds.capnp.h"
 #include "oss.capnp.h"
 #include "oss/control/chain_agent.h"
+#include "oss/control/leader_watch.h"
+#include "oss/control/lease_renewals.h"
 #include "oss/control/session_checks.h"
 #include "oss/data/data_worker.h"
 #include "protocol/identity.h"
@@ -63,10 +65,8 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
     std::function<void(SessionCheck)> done;
   };
   static constexpr kj::Duration kConnectMax = 5 * kj::SECONDS;
-  static constexpr kj::Duration kCallMax = 10 * kj::SECONDS;
-  // For what is answered from memory, where another server may lead by now.
-  static constexpr kj::Duration kSilenceMax = 2 * kj::SECONDS;
-  static constexpr kj::Duration kRenewEvery = 2 * kj::SECONDS;
+  // The pause before an OST registers again is at least this for each OST of the OSS.
+  static constexpr kj::Duration kRetryPerOst = 30 * kj::MILLISECONDS;
   static constexpr kj::Duration kBackoffLeast = 200 * kj::MILLISECONDS;
   static constexpr kj::Duration kBackoffMost = 300 * kj::MILLISECONDS;  // clients wait for us then
   static constexpr kj::Duration kRefusedMax = 30 * kj::SECONDS;  // then the MDS is asked again
@@ -83,6 +83,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
     uint16_t mdt = 0;
     std::optional<rpc::OstLease::Client> client;  // none: not registered
     uint32_t termMilliseconds = 0;
+    uint64_t numberAtMds = 0;  // of this registration
     std::string refusal;  // the last one that was logged
     // The last write of the start record. It continues when the connection is lost.
     kj::ForkedPromise<void> indexWrite = kj::Promise<void>(kj::READY_NOW).fork();
@@ -102,13 +103,16 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
     std::optional<kj::TimePoint> strangerLogged;  // when a server was last refused in the log
     size_t offers = 0;                 // registerOst calls in flight
     std::vector<Registration> osts;    // by number
+    std::vector<kj::Own<kj::PromiseFulfiller<void>>> waitingOffers;  // until `offers` falls
     std::unique_ptr<SessionChecks> checks;
+    std::unique_ptr<LeaderWatch> watch;
+    std::unique_ptr<LeaseRenewals> renewals;
   };
 
   Lease& leaseOf(const Registration& own) { return osts_[own.number]->leases[own.mdt]; }
   void addLink(uint16_t mdt, std::vector<std::string> servers);
   std::vector<std::string> nodesOf(const Link& link) const;
-  kj::Duration patienceWith(const Link& link) const;
+  kj::Promise<kj::Own<kj::AsyncIoStream>> connect(std::string node);
   kj::Promise<void> keepConnected(Link& link);
   kj::Promise<void> holdConnection(Link& link, std::string node);
   kj::Promise<void> greet(Link& link, rpc::Mds::Client mds);
@@ -129,7 +133,8 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
                                void (ObjectIndex::*write)(uint16_t, ObjectIndex::Done));
   using Registered = capnp::Response<rpc::Mds::RegisterOstResults>;
   kj::Promise<Registered> offerStart(const Registration& own, rpc::Mds::Client mds,
-                                     std::string host);
+                                     std::string host,
+                                     std::chrono::steady_clock::time_point& sent);
   kj::Promise<void> keepRenewing(Link& link, Registration& own, bool& reported);
   kj::Promise<void> stayWithdrawn(Link& link, const Ost& ost, rpc::Mds::Client mds);
   kj::Promise<void> resignAll();
@@ -144,6 +149,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
 
   kj::AsyncIoContext& io_;
   kj::Timer& timer_;
+  GrowingTimeout connectTimeout_{timer_, 2};  // the MDS gives a handshake 10 s
   const Config config_;
   const std::span<const std::unique_ptr<Ost>> osts_;
   SessionTable& sessions_;

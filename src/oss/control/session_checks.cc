@@ -67,7 +67,7 @@ kj::Promise<void> SessionChecks::run() {
     dropStaleCache();
     const uint64_t generation = cacheGeneration_;
     try {
-      auto checks = co_await timer_.timeoutAfter(kSessionCheckTimeout, ask(kj::mv(*lease)));
+      auto checks = co_await timeout_.limit(kSessionCheckTimeout, ask(kj::mv(*lease)));
       size_t next = 0;
       for (auto& [key, waiters] : std::exchange(sent_, {})) {
         const SessionCheck& check = checks[next++];

@@ -15,6 +15,7 @@
 
 #include "oss.capnp.h"
 #include "oss/data/session_table.h"
+#include "trainfs/base/growing_timeout.h"
 
 namespace trainfs::oss {
 
@@ -53,6 +54,7 @@ class SessionChecks {
   static void abandon(Checks& checks);
 
   kj::Timer& timer_;
+  GrowingTimeout timeout_{timer_, 8};
   const SessionTable& fences_;
   const LeaseOf leaseOf_;
   Checks waiting_, sent_;  // the data workers limit how many checks are unanswered

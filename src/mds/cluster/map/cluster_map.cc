@@ -72,6 +72,10 @@ uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control,
   ost.lost = false;
   setState(ost, true, space);
   if (std::exchange(ost.awaited, false)) --awaited_;
+  if (ost.registration == 0) expectedUntil_ = std::max(expectedUntil_, timer_.now() + term_ / 4);
+  // The same process is back, so taking its lease has only caused epochs and resyncs.
+  if (std::exchange(ost.hasExpired, false) && server != 0 && server == ost.server)
+    ost.grace = std::min(ost.grace + term_, kGraceTermsMax * term_);
   ost.server = server;
   ost.dataTag = dataTagOf(verifier);
   ost.addresses = std::move(addresses);
@@ -83,6 +87,13 @@ uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control,
                ost.record.host, ost.record.ports.size());
   ostChanged(ost);
   return ost.registration;
+}
+
+void OstTable::releaseLease(uint32_t index, uint64_t registration) {
+  Ost& ost = osts_.at(index);
+  if (ost.registration != registration) return;
+  ost.isArriving = false;
+  if (ost.active) ost.leaseUntil = timer_.now() + term_;
 }
 
 bool OstTable::renew(uint32_t index, uint64_t registration, Space space) {
@@ -128,13 +139,27 @@ void OstTable::expire(kj::Duration stalled) {
   bool othersAreAway = mostAreBack && lastRegistration_ + kLastOneMax + stalled <= now;
   size_t awaitedBefore = awaited_;
   for (auto& [index, ost] : osts_) {
-    // Its renewal may be waiting in the socket. Counting on a longer lease is always safe.
-    if (ost.active) ost.leaseUntil = std::min(ost.leaseUntil + stalled, now + term_);
+    if (ost.active) expireLease(ost, stalled);
     bool over = ost.leaseUntil <= now;
-    if (over && ost.active) deactivate(ost, "its lease expired");
     if ((over || othersAreAway) && std::exchange(ost.awaited, false)) --awaited_;
   }
   if (awaited_ != awaitedBefore && !settling()) placementChanged_.notify();
+  expectedUntil_ = std::min(expectedUntil_ + stalled, began_ + kExpectedTermsMax * term_);
+  if (now >= expectedUntil_) expectsOsts_ = false;
+}
+
+// Counting on a longer lease is always safe: the OST stops serving by its own clock.
+void OstTable::expireLease(Ost& ost, kj::Duration stalled) {
+  const auto now = timer_.now();
+  // Its renewal may be waiting in the socket.
+  ost.leaseUntil = std::min(ost.leaseUntil + stalled, now + term_);
+  if (ost.isArriving) return;
+  if (now - ost.lateAt > kGraceMemoryTerms * term_) ost.grace = 0 * kj::SECONDS;
+  if (ost.leaseUntil > now) return;
+  ost.lateAt = now;
+  if (ost.leaseUntil + ost.grace > now) return;
+  ost.hasExpired = true;
+  deactivate(ost, "its lease expired");
 }
 
 kj::Promise<void> OstTable::changed(uint32_t index) {
@@ -150,7 +175,7 @@ bool OstTable::servedElsewhere(const OstRecord& record) const {
   auto* known = find(record.index);
   if (known == nullptr || known->record.uuid != record.uuid) return false;
   bool moved = known->record.host != record.host || known->record.ports != record.ports;
-  return moved && known->leaseUntil > timer_.now();
+  return moved && (known->active || known->leaseUntil > timer_.now());
 }
 
 kj::Maybe<rpc::OssControl::Client> OstTable::control(uint32_t index) {

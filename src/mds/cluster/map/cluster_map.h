@@ -36,6 +36,11 @@ struct Ost {
   kj::Maybe<rpc::OssControl::Client> control;  // there while the OST is active
   // Until then the OST may go on serving the sessions that it knows, whether we reach it or not.
   kj::TimePoint leaseUntil = kj::origin<kj::TimePoint>();
+  // It stays active this much longer, because its OSS has lately been slow rather than dead.
+  kj::Duration grace = 0 * kj::SECONDS;
+  kj::TimePoint lateAt = kj::origin<kj::TimePoint>();  // when its lease was last found overdue
+  bool hasExpired = false;    // that is why it is inactive
+  bool isArriving = false;    // it has no reply to its registration yet, and so cannot renew
   uint64_t registration = 0;  // which of its registrations is the valid one
   uint64_t server = 0;        // OstRegistration.server of that registration
   std::vector<std::string> addresses;  // OstAddress::addresses of that registration; not stored
@@ -55,6 +60,9 @@ class OstTable {
   uint64_t registered(OstRecord record, rpc::OssControl::Client control, Space space,
                       uint64_t server = 0, std::vector<std::string> addresses = {},
                       uint64_t verifier = 0);
+  // From registered() to the reply, during which the lease does not expire.
+  void holdLease(uint32_t index) { osts_.at(index).isArriving = true; }
+  void releaseLease(uint32_t index, uint64_t registration);
   // False: this registration is over, the OST must register again.
   bool renew(uint32_t index, uint64_t registration, Space space);
   void setConnections(uint32_t index, ConnectionStats stats) {
@@ -68,6 +76,10 @@ class OstTable {
   void expire(kj::Duration stalled);
 
   const Ost* find(uint32_t index) const;
+  // It has not registered with this leader, but others still do, so it may be queued behind them.
+  bool isExpected(const Ost& ost) const {
+    return expectsOsts_ && ost.registration == 0 && !ost.lost;
+  }
   // An operator has declared its data gone. changed(index) resolves when that happens.
   bool isLost(uint32_t index) const {
     const auto* ost = find(index);
@@ -127,6 +139,9 @@ class OstTable {
  private:
   // Those that serve find a new leader at about the same time.
   static constexpr kj::Duration kLastOneMax = 2 * kj::SECONDS;
+  // In lease durations: the limits of Ost::grace and isExpected(), and how long a grace lasts.
+  static constexpr int64_t kGraceTermsMax = 3, kExpectedTermsMax = 6, kGraceMemoryTerms = 30;
+  void expireLease(Ost& ost, kj::Duration stalled);
   void setState(Ost& ost, bool active, const Space& space);
   void ostChanged(const Ost& ost);
   void deactivate(Ost& ost, const char* why);
@@ -143,6 +158,9 @@ class OstTable {
   size_t spaceReports_ = 0;  // since a report last raised spaceVersion_
   uint64_t registrations_ = 0;
   kj::TimePoint lastRegistration_ = kj::origin<kj::TimePoint>();
+  const kj::TimePoint began_ = timer_.now();
+  kj::TimePoint expectedUntil_ = began_ + term_;
+  bool expectsOsts_ = true;
   std::function<void()> onChange_ = [] {};
   Condition changed_, placementChanged_;
   std::map<uint32_t, Condition> ostChanged_;    // of known OSTs

@@ -109,7 +109,7 @@ kj::Promise<bool> Fence::tryFence(uint32_t index, Batch batch) {
       sessions[i].setEpoch(batch[i].epoch);
     }
     auto sent = request.send().ignoreResult();
-    co_await timer_.timeoutAfter(options_.ostTerm, kj::mv(sent));
+    co_await timeout_.limit(options_.ostTerm, kj::mv(sent));
     co_return true;
   } catch (const kj::Exception& e) {
     spdlog::warn("cannot fence session {} and {} others on OST {}: {}", batch[0].session.value,

@@ -10,6 +10,7 @@
 
 #include "mds/base/condition.h"
 #include "mds/cluster/map/cluster_map.h"
+#include "trainfs/base/growing_timeout.h"
 
 namespace trainfs::mds {
 
@@ -43,6 +44,7 @@ class Fence {
 
   OstTable& osts_;
   kj::Timer& timer_;
+  GrowingTimeout timeout_{timer_, 4};
   const ServerOptions& options_;
   kj::TaskSet& tasks_;
   std::deque<Request> waiting_;  // at most one per session

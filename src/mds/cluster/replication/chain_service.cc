@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <utility>
 
 #include "mds/base/data_tag.h"
@@ -19,6 +20,9 @@ namespace {
 constexpr kj::Duration kSupervisorStepEvery = 100 * kj::MILLISECONDS;
 // With more OSTs than this, changes of the map do not cause further steps.
 constexpr size_t kEagerSupervisionOstsMax = 32;
+// Then a step looks at thousands of chains if many OSTs are down. It gets a tenth of the time.
+constexpr int64_t kSupervisorPausePerStepTime = 10;
+constexpr kj::Duration kSupervisorPauseMax = 2 * kj::SECONDS;
 constexpr size_t kLoggedRowsPerBatchMax = 64;
 
 chains::Instant instantOf(kj::TimePoint time) {
@@ -105,10 +109,16 @@ kj::Promise<void> ChainService::run() {
 kj::Promise<void> ChainService::supervise() {
   auto& osts = parts_.osts;
   for (;;) {
+    const auto began = std::chrono::steady_clock::now();
     step();
+    const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - began;
+    auto pause = kSupervisorStepEvery;
+    if (osts.all().size() > kEagerSupervisionOstsMax)
+      pause = std::clamp(took.count() * kSupervisorPausePerStepTime * kj::NANOSECONDS,
+                         kSupervisorStepEvery, kSupervisorPauseMax);
     auto next = osts.wantedChainsChanged();
     const bool inUse = !supervisor_.table().rows().empty() || !osts.wantedChains().empty();
-    if (inUse) next = next.exclusiveJoin(parts_.timer.afterDelay(kSupervisorStepEvery));
+    if (inUse) next = next.exclusiveJoin(parts_.timer.afterDelay(pause));
     if (!inUse || osts.all().size() <= kEagerSupervisionOstsMax)
       next = next.exclusiveJoin(osts.changed());
     co_await next;
@@ -121,7 +131,8 @@ void ChainService::step() {
   if (osts.map().featureLevel < kLevelReplication) return;
   if (supervisor_.table().rows().empty() && osts.wantedChains().empty()) return;
   for (const auto& [pool, copies] : osts.wantedChains()) supervisor_.want(pool, copies);
-  for (const auto& [index, ost] : osts.all()) observe(ost);
+  for (const auto& [index, ost] : osts.all())
+    observe(ost, osts.isExpected(ost) || arriving_.contains(index));
   for (auto& row : adoption_.takeDue(supervisor_.table(), now()))
     supervisor_.adopt(std::move(row), now());
   supervisor_.step(now(), osts.settling() || adoption_.isBusy(now()));
@@ -142,10 +153,10 @@ void ChainService::locate(const Ost& ost) {
   supervisor_.locate(ost.record.index, nodeOf(ost.record), ost.record.rack);
 }
 
-void ChainService::observe(const Ost& ost) {
+void ChainService::observe(const Ost& ost, bool isComing) {
   supervisor_.observe(ost.record.index,
                       {.registered = ost.active,
-                       .leaseUntil = instantOf(ost.leaseUntil),
+                       .leaseUntil = isComing ? chains::Instant::max() : instantOf(ost.leaseUntil),
                        .lost = ost.lost,
                        .totalBytes = ost.space.totalBytes,
                        .availableBytes = ost.space.availableBytes,
@@ -201,6 +212,19 @@ bool ChainService::lacksData(const RegisterOstOp& op) const {
   if (isLowerBoundOfStart(known.start))
     return op.olderCopy && isBeforeStart(known.start, op.acceptedStart, op.start);
   return op.olderCopy && known.start != op.start && known.start != op.acceptedStart;
+}
+
+std::optional<OstRecord> ChainService::findRepeated(const RegisterOstOp& op) const {
+  if (arriving_.count(op.index) > 1 || op.start == 0) return std::nullopt;
+  const auto view = parts_.store.snapshot();
+  const auto stored = view->get(ostKey(op.index));
+  if (!stored) return std::nullopt;
+  auto known = decodeOst(*stored);
+  if (known.uuid != op.uuid || known.start != op.start || known.host != op.host ||
+      known.ports != op.ports || known.node != op.node || known.rack != op.rack ||
+      clusterConfig(*view).isLost(op.index, op.uuid))
+    return std::nullopt;
+  return known;
 }
 
 kj::Promise<Refusal> ChainService::prepare(RegisterOstOp op) {

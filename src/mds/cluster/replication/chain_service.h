@@ -7,6 +7,7 @@
 #include <kj/timer.h>
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -58,6 +59,8 @@ class ChainService {
     std::multiset<uint32_t>& arriving_;
     std::multiset<uint32_t>::iterator entry_;
   };
+  // The store has just this registration, and no other one is in progress. With an Arrival.
+  std::optional<OstRecord> findRepeated(const RegisterOstOp& op) const;
   // Before `op` is run, with an Arrival. If the target lacks what the OST has stored, its members
   // are marked as empty. EBUSY: the target must try again.
   kj::Promise<Refusal> prepare(RegisterOstOp op);
@@ -88,7 +91,8 @@ class ChainService {
   std::string nameOf(uint32_t ost) const { return ostName(parts_.osts.map().fsname, ost); }
   bool lacksData(const RegisterOstOp& op) const;
   void locate(const Ost& ost);
-  void observe(const Ost& ost);
+  // `isComing`: its registration is on its way, so it keeps its place in its chains.
+  void observe(const Ost& ost, bool isComing = false);
   void takeConfig();
   void step();
   kj::Promise<void> supervise();

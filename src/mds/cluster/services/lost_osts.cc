@@ -112,7 +112,8 @@ kj::Promise<Refusal> LostOsts::addToConfig(uint32_t index) {
 kj::Promise<Refusal> LostOsts::declareLost(uint32_t index) {
   if (auto refusal = checkRequest(index); refusal.error != 0) co_return refusal;
   if (auto refusal = checkLevel(); refusal.error != 0) co_return refusal;
-  const auto deadline = parts_.timer.now() + 2 * parts_.options.ostTerm;
+  const auto deadline =
+      parts_.timer.now() + 2 * parts_.options.ostTerm + parts_.osts.find(index)->grace;
   while (!parts_.osts.isLost(index) && mayBeServing(index)) {
     // Its OSS may have other OSTs, so it need not be stopped. A replacement waits for the lease.
     if (!parts_.osts.find(index)->diskFault.empty()) break;

@@ -73,25 +73,30 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
         service_(core->service),
         index_(index),
         registration_(registration),
+        server_(core->osts.find(index)->server),
         peer_(std::move(peer)) {}
   ~OstLeaseRpc() { osts_.lost(index_, registration_, "its connection was lost"); }
 
   kj::Promise<void> renew(RenewContext context) override {
-    if (!osts_.renew(index_, registration_, decodeSpace(context.getParams().getStats())))
-      kj::throwFatalException(
-          KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
-    auto connections = context.getParams().getStats().getConnections();
-    osts_.setConnections(index_, decodeConnections(connections));
-    osts_.setDiskFault(index_, text(context.getParams().getStats().getDiskFault()));
+    const auto batch = context.getParams().getBatch();
+    KJ_REQUIRE(batch.size() <= rpc::RENEWALS_PER_CALL_MAX, "too many renewals in one request",
+               batch.size());
     auto results = context.getResults();
-    results.setChainVersion(osts_.find(index_)->record.chainVersion);
+    auto versions = results.initChainVersions(batch.size());
+    for (uint32_t i = 0; i < batch.size(); ++i)
+      versions.set(i, renewOne(batch[i].getIndex(), batch[i].getRegistration(), batch[i].getStats()));
+    if (batch.size() == 0) {
+      results.setChainVersion(renewOne(index_, registration_, context.getParams().getStats()));
+      if (results.getChainVersion() == 0)
+        kj::throwFatalException(
+            KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
+    }
     results.setPolicy(
         bytes(policyFor(*leader_->options.keyring, peer_, context.getParams().getPolicyVersion())));
     if (leader_->mdtIndex == 0) {
       results.setFeatureLevel(featureLevels(*leader_->store.snapshot()).level);
       auto mdts = cluster_.mdts.addresses();
       encode(mdts, results.initMdts(mdts.size()));
-      cluster_.chains.renewed(index_, context.getParams().getStats());
     }
     return kj::READY_NOW;
   }
@@ -145,6 +150,17 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
   }
 
  private:
+  // Returns the OST's chain version, or 0 if that lease has ended or belongs to another OSS.
+  uint32_t renewOne(uint32_t index, uint64_t registration, rpc::OstStats::Reader stats) {
+    const Ost* ost = osts_.find(index);
+    if (ost == nullptr || ost->server != server_ || (server_ == 0 && index != index_) ||
+        !osts_.renew(index, registration, decodeSpace(stats)))
+      return 0;
+    osts_.setConnections(index, decodeConnections(stats.getConnections()));
+    osts_.setDiskFault(index, text(stats.getDiskFault()));
+    if (leader_->mdtIndex == 0) cluster_.chains.renewed(index, stats);
+    return ost->record.chainVersion;
+  }
   // Of a valid session. The secret must not cross the network unencrypted.
   void encodeKey(SessionId id, rpc::SessionKey::Builder out) const {
     if (!peer_.key) return;
@@ -167,6 +183,7 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
   SessionService& service_;
   const uint32_t index_;
   const uint64_t registration_;
+  const uint64_t server_;
   const Peer peer_;
   uint32_t watches_ = 0;
 };
@@ -254,6 +271,13 @@ kj::Promise<Refusal> admitTarget(Core& core, const OstRecord& record,
   return core.cluster.lostOsts.prepareReplacement({record.index, record.uuid}, params.getControl());
 }
 
+// After a failover or a lost connection the record is the same, and needs no log entry.
+kj::Promise<Outcome> storeRegistration(Core& core, RegisterOstOp op) {
+  if (const auto known = core.cluster.chains.findRepeated(op))
+    return Outcome{.value = known->chainVersion};
+  return core.mutations.commands.run(std::move(op));
+}
+
 // The OST is in the store. From here on its lease counts, and calls of its earlier registrations
 // are refused. So no member of it can be dropped behind the rows that the reply shows.
 kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer peer,
@@ -266,6 +290,8 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer 
                                             in.getServer(), std::move(addresses), in.getVerifier());
   core->osts.setDiskFault(record.index, text(in.getStats().getDiskFault()));
   auto lease = kj::heap<OstLeaseRpc>(core, record.index, registration, std::move(peer));
+  core->osts.holdLease(record.index);
+  KJ_DEFER(core->osts.releaseLease(record.index, registration));
   if (core->leader.mdtIndex == 0) {
     core->cluster.chains.registered(in);
     if (core->cluster.chains.hasUnstored()) co_await core->cluster.chains.flush();
@@ -277,6 +303,7 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer 
     core->cluster.chains.updates().encode(record.index, results.initChains());
   }
   results.setLease(kj::mv(lease));
+  if (in.getServer() != 0) results.setRegistration(registration);
   results.setGrantEra(grantEra(*core->leader.store.snapshot()));
   results.setChainVersion(record.chainVersion);
   results.setTermMilliseconds(core->leader.options.ostTerm / kj::MILLISECONDS);
@@ -355,7 +382,8 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
     encodeRefusal(busy, results);
     co_return false;
   }
-  auto outcome = co_await core->mutations.commands.run(std::move(op));
+  auto storing = storeRegistration(*core, std::move(op));
+  auto outcome = co_await storing;
   if (isBarred(*core, record)) outcome.error = ENOTRECOVERABLE;
   if (outcome.error != 0) co_return refuse(outcome.error, refusalOf(outcome.error, *core, record));
   core->cluster.refusedTargets.accepted(record.uuid);
