@@ -14,6 +14,7 @@
 #include "client/disk_cache/disk_cache.h"
 #include "client/file/idle_opens.h"
 #include "client/heat/read_heat.h"
+#include "client/mds/use_chains.h"
 
 namespace trainfs::client {
 
@@ -29,6 +30,19 @@ Options connectedTo(Options options, Statistics& statistics, const Inodes& inode
   options.grants = inodes.grants();
   options.keyring = keyring;
   return options;
+}
+
+DataClientOptions withDemand(DataClientOptions options, ChainDemand* demand) {
+  options.demand = demand;
+  return options;
+}
+
+// `mds` may be set later.
+std::unique_ptr<ChainDemand> makeChainDemand(const std::unique_ptr<MdsClient>* mds) {
+  return std::make_unique<ChainDemand>(
+      [mds](uint16_t mdt, std::vector<uint32_t> chains, std::function<void()> done) {
+        useChains(**mds, mdt, std::move(chains), std::move(done));
+      });
 }
 
 // The names of `path` after those of `directory`. None if it ends before them, and nothing if it
@@ -52,7 +66,8 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
       rootQuota_(mds.rootQuota),
       records_(mds.records),
       softTimeout_(mds.soft ? std::optional(mds.softTimeout) : std::nullopt),
-      data_(DataClient::create(connectedTo(data, statistics_, inodes_, keyring_))),
+      demand_(mds.takesPartialMap ? makeChainDemand(&mds_) : nullptr),
+      data_(DataClient::create(connectedTo(withDemand(data, demand_.get()), statistics_, inodes_, keyring_))),
       mds_(MdsClient::create(connectedTo(mds, statistics_, inodes_, keyring_), *this)),
       accessTimes_(*mds_),
       heat_(std::make_unique<ReadHeat>(*mds_, alarms_)),

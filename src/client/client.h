@@ -25,6 +25,7 @@
 #include "client/file/held_locks.h"
 #include "client/file/mapped_writes.h"
 #include "client/mds/mds_client.h"
+#include "client/oss/chain_demand.h"
 #include "client/oss/data_client.h"
 #include "client/prefetch/import_ahead.h"
 #include "client/prefetch/names_ahead.h"
@@ -67,6 +68,7 @@ class Client final : private MdsEvents {
   // With MdsClientOptions::idles, every operation must pass it.
   IdleGate& idleGate() { return idleGate_; }
   const DataTags& dataTags() const { return dataTags_; }
+  ChainDemand* chainDemand() { return demand_.get(); }  // null: all maps are whole
   FileIo& files() { return files_; }
   FileLocks& locks() { return locks_; }
   AccessTimes& accessTimes() { return accessTimes_; }
@@ -180,6 +182,7 @@ class Client final : private MdsEvents {
   AbandonedChanges abandonedChanges_;
   Alarms alarms_;
   Outstanding recalls_, inheritedCaches_;
+  std::unique_ptr<ChainDemand> demand_;
   std::unique_ptr<DataClient> data_;
   std::unique_ptr<MdsClient> mds_;
   AccessTimes accessTimes_;

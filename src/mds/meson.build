@@ -51,7 +51,7 @@ mds_core_dep = declare_dependency(link_with: mds_core_lib, include_directories: 
 mds_server_lib = static_library('mds_server',
   'base/leader_clock.cc', 'base/statistics.cc',
   'cluster/map/chain_heads.cc', 'cluster/map/cluster_map.cc', 'cluster/map/fence.cc', 'cluster/map/map_history.cc',
-  'cluster/map/map_publisher.cc', 'cluster/map/ost_figures.cc',
+  'cluster/map/map_interest.cc', 'cluster/map/map_publisher.cc', 'cluster/map/ost_figures.cc',
   'cluster/placement/choices.cc', 'cluster/placement/placers.cc', 'cluster/placement/sized_placement.cc',
   'cluster/replication/chain_follower.cc', 'cluster/replication/chain_service.cc',
   'cluster/replication/ost_progress.cc', 'cluster/replication/ost_updates.cc',

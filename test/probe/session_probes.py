@@ -323,7 +323,7 @@ def probes_across(mdt: int) -> list[Probe]:
 
 PROBES = [*read_probes(), *content_probes(), *attribute_probes(), *name_probes()]
 # These name no inode. Every session may call them; `end` is called when a probe's client closes.
-UNRESTRICTED = {"statfs": {}, "renew": {}, "map": {}, "reportActivity": {}}
+UNRESTRICTED = {"statfs": {}, "renew": {}, "map": {}, "useChains": {}, "reportActivity": {}}
 ELSEWHERE = {"revokeWriteGrants", "bufferWrites"}  # kept_grants.py
 
 

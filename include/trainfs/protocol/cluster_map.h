@@ -50,6 +50,9 @@ struct ClusterMap {
   FeatureLevel featureLevel = 0;  // in use, as this MDT knows it; it never decreases
   std::vector<ChainRow> chains = {};  // publicRow()s, by ascending ID
   uint64_t generation = 0;            // clients only: FileSystemId::generation of that MDT
+  // Clients only: the MDT sends only the chains and OSTs that the client uses, of `ostCount` OSTs.
+  bool isPartial = false;
+  uint32_t ostCount = 0;
   const OstAddress* find(uint32_t index) const {
     for (auto& ost : osts)
       if (ost.index == index) return &ost;

@@ -327,6 +327,8 @@ struct SessionRequest {
   rack @15 :Text;
   wantsLifeline @16 :Bool;     # see SessionOpened.lifelineToken
   lifeline @17 :Lifeline;      # opens no session, and the other fields are not set: this connection becomes a lifeline
+  takesPartialMap @18 :Bool;   # with takesMapUpdates: the server may send only the chains and OSTs that the client uses
+  usedChains @19 :List(UInt32);  # those of its partial map, from any leader of this MDT; an OST by its index
 }
 
 const idleOpensMax :UInt32 = 1024;
@@ -618,7 +620,13 @@ interface Session {
   bufferWrites @36 () -> (error :UInt16);
   # Gives the session the effect of SessionRequest.writesBack until it ends. It can be repeated.
   # EOPNOTSUPP: the feature level is below 11. EROFS: the key is read-only.
+
+  useChains @37 (chains :List(UInt32)) -> ();
+  # Adds up to `usedChainsPerCallMax` chains or OSTs to a partial map. They arrive through ClientCallback.mapUpdated, as soon as
+  # they exist.
 }
+
+const usedChainsPerCallMax :UInt32 = 4096;
 
 struct MoveRequest {
   inode @0 :UInt64;
@@ -937,6 +945,8 @@ struct MapUpdate {
   digest @2 :UInt64;         # identifies the OSTs of the resulting map, apart from `active` and `dataTag`; opaque to clients, never 0
   whole @3 :Bool;            # `changes` lists everything and replaces the client's copy
   changes @4 :Data;          # a MapChanges message in packed encoding, so that the server encodes it once for all clients
+  partial @5 :Bool;          # the client's copy has only the chains and OSTs that it uses; `digest` then does not identify it
+  ostCount @6 :UInt32;       # with `partial`: of the whole map
 }
 
 struct MapChanges {

@@ -260,6 +260,7 @@ struct MdsClientOptions {
   // client, and may be null.
   RecordFile* records = nullptr;
   std::string uuid = {};  // that the file system must have; empty: any
+  bool takesPartialMap = false;    // see ChainDemand; not with `records`
   bool allowsWriteBehind = false;  // see MdsClient::writesBehind(); not with `soft`
   // Sessions renew half as often, and not at all while they are unused. Not with a kernel cache.
   bool idles = false;

@@ -32,7 +32,7 @@ class RoutedDataClient final : public DataClient {
     if (map.featureLevel >= kLevelRelocation) hasRelocation_ = true;
     if (map.featureLevel >= kLevelOwnedSnapshots) hasClones_ = true;
     if (borrowed_) borrowed_->setMap(map);
-    router_.setMap(std::move(map));
+    router_.setMap(map);
   }
   void setSession(SessionId session, uint32_t epoch) override {
     router_.setSession({session, epoch});
@@ -168,6 +168,7 @@ class RoutedDataClient final : public DataClient {
     std::erase_if(pieces, [&](const ReadPiece& piece) {
       // No stripes: the caller wants the replica of one particular OST, which a loan may not be.
       if (piece.stripes == 0) return false;
+      if (!router_.hasChain(piece.extent.object.inode.birthMdt(), piece.extent.chain)) return false;
       uint32_t ost = 0;
       if (piece.data.size() != piece.extent.lengthBytes ||
           !borrowed_->read(piece.extent, piece.data, &ost))

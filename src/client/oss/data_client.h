@@ -40,6 +40,7 @@ class Keyring;
 
 namespace trainfs::client {
 
+class ChainDemand;
 class GrantTable;
 
 struct DataClientOptions {
@@ -57,6 +58,7 @@ struct DataClientOptions {
   std::string rack = {};  // empty: the rack of an OST on the same node
   std::shared_ptr<auth::Keyring> keyring = {};  // null: no key, ever
   std::shared_ptr<GrantTable> grants = {};      // may be null if the key needs none
+  ChainDemand* demand = nullptr;  // outlives the client; null: all maps are whole
   bool encrypt = false;  // data crosses the network only encrypted, whatever the policy says
   // If this is more than `workers`, the ports spread over so many threads, at most 16. Each port
   // still has `workers` of them, so the connections and lanes stay the same.

@@ -80,6 +80,7 @@ void ReplicaTable::setMap(const ClusterMap& map) {
   }
   if (moved) measureDistances();
   for (const ChainRow& row : map.chains) takeRow(row);
+  ostCount_ = std::max<size_t>({ostCount_, osts_.size(), map.ostCount});
 }
 
 ReplicaTable::Ost& ReplicaTable::ostAt(uint32_t index) {
@@ -228,7 +229,7 @@ uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members c
   const bool beingWritten = headHints_.contains(slice.object, now);
   // Placement spreads the heads of a file's stripes evenly. If the stripes have to share OSTs, a
   // choice by hash would put several on one OST and leave others idle.
-  const bool isWide = slice.stripes > 1 && slice.stripes * copiesOf(request.chain) > osts_.size();
+  const bool isWide = slice.stripes > 1 && slice.stripes * copiesOf(request.chain) > ostCount_;
   const bool headWinsTie = isWide || now < readsNewDataUntil_.load(std::memory_order_relaxed);
   const uint64_t seed = objectHash(slice.object) ^ salt_;
 

@@ -127,6 +127,7 @@ class ReplicaTable {
   mutable StripedMutex mutex_;  // guards the two maps, whose entries are never removed
   std::unordered_map<uint32_t, Ost> osts_;
   std::unordered_map<uint32_t, Chain> chains_;
+  size_t ostCount_ = 0;  // of the file system; a partial map has fewer
 
   ObjectHints headHints_;  // objects that are being written
   // Referrals in quick succession. They are only a hint, so threads may race.

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <random>
 
+#include "client/oss/chain_demand.h"
 #include "client/oss/connection/oss_connection.h"
 #include "client/oss/data_worker.h"
 #include "protocol/identify.h"
@@ -47,24 +48,25 @@ void RequestRouter::stop() {
   }
 }
 
-void RequestRouter::setMap(ClusterMap map) {
+void RequestRouter::setMap(const ClusterMap& map) {
   replicas_.setMap(map);
   {
     std::unique_lock lock(endpointsMutex_);
     bool upgraded = !shareConnections_ && map.featureLevel >= kLevelSharedConnections;
     shareConnections_ |= upgraded;
-    for (OstAddress& ost : map.osts) {
+    for (const OstAddress& ost : map.osts) {
       const EndpointKey key{map.mdt, ost.index};
       down_.erase(key);
       lost_.erase(key);
       if (!ost.active) (ost.lost ? lost_ : down_).insert(key);
-      setEndpoint(map.mdt, std::move(ost));
+      setEndpoint(map.mdt, ost);
     }
     anyLost_.store(!lost_.empty(), std::memory_order_release);
     if (upgraded)
       for (auto& [key, endpoint] : endpoints_) retarget(endpoint);
     if (map.featureLevel >= kLevelScale) ports_.allowAnyPort();
   }
+  if (options_.demand != nullptr) options_.demand->noteMap(map);
   unpark();
 }
 
@@ -244,6 +246,10 @@ uint32_t RequestRouter::portCount(uint16_t mdt, ChainId chain) const {
   return found == endpoints_.end() ? 0 : found->second.ports.size();
 }
 
+bool RequestRouter::hasChain(uint16_t mdt, ChainId chain) const {
+  return options_.demand == nullptr || options_.demand->require(mdt, chain);
+}
+
 bool RequestRouter::isDown(uint16_t mdt, ChainId chain) const {
   if (isReplicated(chain)) return replicas_.isDown(mdt, chain);
   const auto lock = endpointsMutex_.share();
@@ -293,6 +299,7 @@ void RequestRouter::completeSoon(DataOperation* operation, int error) {
 }
 
 void RequestRouter::route(Request* request) {
+  if (!hasChain(request->mdt, request->chain)) return anyWorker(request->id).park(request, kMapPoll);
   if (request->isFence()) return routeFence(request);
   for (;;) {
     DataWorker& worker = anyWorker(request->id);

@@ -43,7 +43,7 @@ class RequestRouter {
   void start();
   void stop();  // everything completes with ESHUTDOWN before it returns
 
-  void setMap(ClusterMap map);
+  void setMap(const ClusterMap& map);
   void setSession(Session session);
   void sessionEnds() { sessionEnds_.store(true, std::memory_order_release); }
   bool isSettled() const;  // see DataClient
@@ -54,6 +54,8 @@ class RequestRouter {
   // Data ports of the OST of a chain, as the MDT's map has it; 0: no such OST is known.
   uint32_t portCount(uint16_t mdt, ChainId chain) const;
   bool isDown(uint16_t mdt, ChainId chain) const;
+  // See ChainDemand::require().
+  bool hasChain(uint16_t mdt, ChainId chain) const;
   ReplicaTable& replicas() { return replicas_; }
   const ReplicaTable& replicas() const { return replicas_; }
   PortChoice& ports() { return ports_; }

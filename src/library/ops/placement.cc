@@ -47,6 +47,19 @@ trainfs_block blockAt(Client& client, InodeId file, const Layout& layout, uint64
   return block;
 }
 
+// False: the MDS has not sent them in time.
+bool awaitChains(Client& client, InodeId file, const Layout& layout) {
+  constexpr std::chrono::seconds kChainsWait{60};
+  client::ChainDemand* demand = client.chainDemand();
+  if (demand == nullptr) return true;
+  std::vector<ChainId> missing;
+  for (const Component& component : layout.components)
+    for (const ChainId chain : component.chains)
+      if (!demand->require(file.birthMdt(), chain)) missing.push_back(chain);
+  return std::ranges::all_of(
+      missing, [&](ChainId chain) { return demand->await(file.birthMdt(), chain, kChainsWait); });
+}
+
 bool hasCopies(const Layout& layout, uint32_t copies) {
   return std::ranges::all_of(layout.components, [copies](const Component& component) {
     if (component.isOnMdt()) return true;
@@ -62,6 +75,7 @@ Result<size_t> locate(Client& client, const Found& file, uint64_t offsetBytes,
                       std::span<trainfs_block> blocks) {
   const auto layout = layoutOf(file);
   if (!layout) return layout.error();
+  if (!awaitChains(client, file.id(), **layout)) return Errno(EIO);
   size_t count = 0;
   for (; count < blocks.size() && offsetBytes < file.attributes.sizeBytes; ++count) {
     trainfs_block& block = blocks[count] = blockAt(client, file.id(), **layout, offsetBytes);

@@ -65,7 +65,8 @@ client::MdsClientOptions mdsOptions(const Options& options, const std::string& u
           .keyring = keyring,
           .uuid = uuid,
           .idles = true,
-          .hasLifeline = true};
+          .hasLifeline = true,
+          .takesPartialMap = true};
 }
 
 client::DataClientOptions dataOptions(const Options& options) {

@@ -28,7 +28,8 @@ Task<PeerReply> PeerClient::call(const PeerAddress& to, const PeerRequest& reque
   const bool encrypt = !request.inClear || !hasKey_;
   const Server server{to.host, port};
   const bool shares = request.op == PeerOp::kList && !unsharedUntil_.contains(server);
-  auto& entry = links_[{shares ? kLinkForAnyOst : request.ost, request.hops, encrypt, port, to.host}];
+  auto& entry =
+      links_[{shares ? kLinkForAnyOst : request.ost, request.hops, encrypt, port, to.host}];
   if (entry && entry->isRetiring()) retiring_.push_back(std::exchange(entry, nullptr));
   if (!entry || entry->mayBeReplaced()) {
     const auto slow = slow_.find(server);
@@ -75,7 +76,8 @@ void PeerClient::cancelEnded() {
 void PeerClient::tick() {
   hasKey_ = keyring_->credential() != nullptr;
   const auto now = std::chrono::steady_clock::now();
-  std::erase_if(slow_, [&](const auto& each) { return now - each.second.timedOutAt > kSlowPeerMemory; });
+  std::erase_if(slow_,
+                [&](const auto& each) { return now - each.second.timedOutAt > kSlowPeerMemory; });
   std::erase_if(unsharedUntil_, [&](const auto& each) { return each.second < now; });
   for (const auto& link : retiring_) link->tick();
   std::erase_if(retiring_, [](const auto& link) { return !link->isRetiring(); });

@@ -61,7 +61,7 @@ class PeerClient final : public PeerLinks {
   bool hasKey_;  // as of the last tick
   std::map<Key, std::shared_ptr<PeerLink>> links_;
   std::vector<std::shared_ptr<PeerLink>> retiring_;  // replaced, but with calls in flight
-  std::map<Server, Slowness> slow_;  // those that have timed out lately
+  std::map<Server, Slowness> slow_;                  // those that have timed out lately
   // An OSS closes a connection that names an OST which it does not serve. That must not fail the
   // listings for its other OSTs, so until then each has its own connection.
   std::map<Server, std::chrono::steady_clock::time_point> unsharedUntil_;

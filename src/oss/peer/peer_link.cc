@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <iterator>
 #include <mutex>
@@ -21,6 +22,8 @@ namespace {
 
 // Time is counted in ticks, so that a sender that was paused itself does not blame its peer.
 constexpr uint32_t kSilentTicksMax = 4;
+// A peer that has accepted the connection is reachable, and may have many handshakes to make.
+constexpr uint32_t kHandshakeTicksMax = 12;
 constexpr uint32_t kIdleTicksMax = 60;
 // For each member that a request passes, so that the one before a hung disk gives up first.
 constexpr uint32_t kCallTicksMax = 120;
@@ -107,7 +110,8 @@ void PeerLink::tick() {
     hung |= ++call->ticks > kCallTicksMax * (call->request->hops + 1U);
     blocksCancelled |= call->reply && ++call->ticksCancelled > 1;
   }
-  const bool silent = silentTicks_ >= kSilentTicksMax * target_.patience;
+  const bool silent = silentTicks_ >= std::max(kSilentTicksMax * target_.patience,
+                                               connected_ && !greeted_ ? kHandshakeTicksMax : 0);
   timedOut_ |= silent;
   if (silent || hung)
     close(ETIMEDOUT);
@@ -193,7 +197,8 @@ Task<bool> PeerLink::connect() {
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
   if (::connect(fd, address->get(), address->bytes) != 0 && errno != EINPROGRESS) co_return false;
   const int events = co_await reactor_.poll(fd, POLLOUT);
-  co_return events > 0 && (events & (POLLERR | POLLHUP)) == 0 && !closedAt_;
+  connected_ = events > 0 && (events & (POLLERR | POLLHUP)) == 0 && !closedAt_;
+  co_return connected_;
 }
 
 Task<bool> PeerLink::greet(PeerReader& reader) {

@@ -22,8 +22,8 @@ class PeerLink {
   struct Target {
     std::string host;
     uint16_t port = 0;
-    uint32_t attempt = 0;  // chooses among the addresses of a host name
-    bool encrypt = false;  // even if the policy does not require it, provided both ends have keys
+    uint32_t attempt = 0;   // chooses among the addresses of a host name
+    bool encrypt = false;   // even if the policy does not require it, provided both ends have keys
     uint32_t patience = 1;  // multiplies the silence after which calls time out
   };
   PeerLink(Reactor& reactor, std::shared_ptr<auth::Keyring> keyring, Target target);
@@ -73,7 +73,7 @@ class PeerLink {
   const Target target_;
   std::unique_ptr<Stream> stream_;
   std::string refusal_;
-  bool greeted_ = false, retiring_ = false, timedOut_ = false;
+  bool connected_ = false, greeted_ = false, retiring_ = false, timedOut_ = false;
   bool peerIsBusy_ = false;  // it has declined the handshake because of other handshakes
   Calls calls_;
   uint64_t nextId_ = 1, nextToSend_ = 1;

@@ -7,7 +7,16 @@ namespace trainfs::client {
 
 // Wildcard hosts must be replaced again if the leader is on another node.
 uint64_t MapFeed::digestFor(const MdsConnection& connection) const {
+  if (!hasWholeMap_) return 0;
   return wildcardHost_.empty() || wildcardHost_ == connection.host ? receiver_.digest() : 0;
+}
+
+// The next leader must refresh every entry that the client has.
+void MapFeed::offerPartialMap(rpc::SessionRequest::Builder request) const {
+  if (hasWholeMap_) return;
+  request.setTakesPartialMap(true);
+  auto list = request.initUsedChains(used_.size());
+  for (uint32_t next = 0; const uint32_t id : used_) list.set(next++, id);
 }
 
 ClusterMap MapFeed::decode(rpc::SessionOpened::Reader opened) {
@@ -45,6 +54,13 @@ kj::Promise<void> MapFeed::takeUpdate(MdsConnection& connection, rpc::MapUpdate:
 void MapFeed::deliver(MdsConnection& connection, ClusterMap map) {
   if (map.version < connection.mapVersion) return;  // overtaken on its way here
   connection.mapVersion = map.version;
+  hasWholeMap_ = !map.isPartial;
+  if (hasWholeMap_) {
+    used_.clear();
+  } else {
+    for (const auto& ost : map.osts) used_.insert(ost.index);
+    for (const auto& row : map.chains) used_.insert(row.id.value);
+  }
   // An OST with a wildcard host is on the node of this server.
   for (auto& ost : map.osts)
     if (!ost.host.empty() && isAnyHost(ost.host)) ost.host = wildcardHost_ = connection.host;

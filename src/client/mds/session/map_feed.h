@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,6 +24,7 @@ class MapFeed {
 
   // For the request that opens a session on this connection.
   uint64_t digestFor(const MdsConnection& connection) const;
+  void offerPartialMap(rpc::SessionRequest::Builder request) const;
   // The map in the reply to it. Throws if that is malformed.
   ClusterMap decode(rpc::SessionOpened::Reader opened);
   // Delivers that map, and then an update that has overtaken it.
@@ -39,6 +41,8 @@ class MapFeed {
   OnMap onMap_ = [](auto&) {};
   MapReceiver receiver_{link_.mdt};
   std::string wildcardHost_;  // what replaced wildcard hosts of OSTs; empty: there were none
+  bool hasWholeMap_ = false;
+  std::set<uint32_t> used_;  // the chains and OSTs of a partial map
 };
 
 }  // namespace trainfs::client

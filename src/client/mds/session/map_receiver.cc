@@ -25,6 +25,8 @@ ClusterMap MapReceiver::take(rpc::MapUpdate::Reader update, uint64_t version) {
   map.fsname = fsname_;
   map.mdts = mdts_;
   map.featureLevel = changes.featureLevel;
+  map.isPartial = update.getPartial();
+  map.ostCount = update.getOstCount();
   if (changes.config) map.config = std::move(*changes.config);  // otherwise its version is 0
   map.osts = std::move(changes.osts);
   map.chains = std::move(changes.chains);

@@ -104,7 +104,7 @@ class MdsServers {
   FileSystemId identity_;
   RefusalLog refusals_;
   std::optional<HostPort> leader_, unreachable_;
-  std::vector<kj::Own<MdsConnection>> parked_;  // to followers, at most one for each
+  std::vector<kj::Own<MdsConnection>> parked_;     // to followers, at most one for each
   kj::Duration contactTimeout_ = kConnectTimeout;  // grows during a search
   kj::Duration spread_ = 0 * kj::SECONDS;
 };

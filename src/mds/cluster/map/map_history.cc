@@ -68,7 +68,7 @@ void MapHistory::setConfig(ClusterConfig config) {
 
 void MapHistory::setFeatureLevel(FeatureLevel level) {
   map_.featureLevel = level;
-  ++map_.version;
+  levelVersion_ = ++map_.version;
 }
 
 void MapHistory::setChains(std::vector<ChainRow> rows) {
@@ -91,6 +91,20 @@ const ChainRow* MapHistory::findChain(ChainId id) const {
   return at != map_.chains.end() && at->id == id ? &*at : nullptr;
 }
 
+const OstAddress* MapHistory::findOst(uint32_t index) const {
+  const auto at = std::ranges::lower_bound(map_.osts, index, {}, &OstAddress::index);
+  return at != map_.osts.end() && at->index == index ? &*at : nullptr;
+}
+
+uint64_t MapHistory::changedAt(ChainId id) const {
+  if (isReplicated(id)) {
+    const ChainRow* row = findChain(id);
+    return row == nullptr ? 0 : chainVersions_[row - map_.chains.data()];
+  }
+  const OstAddress* ost = findOst(id.value);
+  return ost == nullptr ? 0 : ostVersions_[ost - map_.osts.data()].state;
+}
+
 std::vector<ChainRow> MapHistory::chainsSince(uint64_t version) const {
   std::vector<ChainRow> rows;
   if (chainsVersion_ <= version) return rows;
@@ -110,9 +124,22 @@ std::optional<uint64_t> MapHistory::findDigest(uint64_t digest) const {
   return found->version;
 }
 
-MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
+bool MapHistory::hasOtherChangesSince(uint64_t version) const {
+  return std::max({mdtsVersion_, configVersion_, levelVersion_}) > version;
+}
+
+MapChanges MapHistory::otherChangesSince(uint64_t version) const {
   MapChanges changes;
-  if (addressesOf == 0) changes.fsname = map_.fsname;
+  if (version == 0) changes.fsname = map_.fsname;
+  if (mdtsVersion_ > version) changes.mdts = map_.mdts;
+  if (configVersion_ > version) changes.config = map_.config;
+  changes.featureLevel = map_.featureLevel;
+  return changes;
+}
+
+MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
+  MapChanges changes = otherChangesSince(restOf);
+  if (addressesOf != 0) changes.fsname.clear();
   for (size_t i = 0; i < map_.osts.size(); ++i) {
     auto& ost = map_.osts[i];
     const bool stateChanged = ostVersions_[i].state > restOf;
@@ -126,10 +153,7 @@ MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
   }
   if (std::ranges::all_of(changes.upTags, [](uint64_t tag) { return tag == 0; }))
     changes.upTags.clear();
-  if (mdtsVersion_ > restOf) changes.mdts = map_.mdts;
-  if (configVersion_ > restOf) changes.config = map_.config;
   changes.chains = chainsSince(restOf);
-  changes.featureLevel = map_.featureLevel;
   return changes;
 }
 

@@ -31,6 +31,9 @@ class MapHistory {
 
   const ClusterMap& map() const { return map_; }
   const ChainRow* findChain(ChainId id) const;
+  const OstAddress* findOst(uint32_t index) const;
+  // The version in which that row, or the OST of a single copy, last changed; 0: there is none.
+  uint64_t changedAt(ChainId id) const;
   // The rows that were added or replaced after that version.
   std::vector<ChainRow> chainsSince(uint64_t version) const;
   // Covers the OSTs apart from `active` and `dataTag`, which is what the store has of them. So
@@ -43,6 +46,9 @@ class MapHistory {
   MapChanges changesSince(uint64_t version) const { return changes(version, version); }
   // For a client that only has the OST addresses of that version, perhaps from another leader.
   MapChanges changesSinceAddresses(uint64_t version) const { return changes(version, 0); }
+  // Of everything but OSTs and chains.
+  bool hasOtherChangesSince(uint64_t version) const;
+  MapChanges otherChangesSince(uint64_t version) const;
 
  private:
   struct OstVersions {
@@ -58,7 +64,7 @@ class MapHistory {
   ClusterMap map_;
   std::vector<OstVersions> ostVersions_;  // parallel to map_.osts
   std::vector<uint64_t> chainVersions_;   // parallel to map_.chains
-  uint64_t mdtsVersion_ = 1, configVersion_ = 1, chainsVersion_ = 1;
+  uint64_t mdtsVersion_ = 1, configVersion_ = 1, chainsVersion_ = 1, levelVersion_ = 1;
   uint64_t hashSum_ = 0;
   std::deque<Digest> digests_;  // the newest first
 };

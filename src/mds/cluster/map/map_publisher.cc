@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "mds/replica/net/wire.h"
+#include "striping/layout_record.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
@@ -20,6 +21,10 @@ constexpr kj::Duration kRoundPausePerSubscriber = 100 * kj::MICROSECONDS;
 constexpr kj::Duration kRoundPauseMax = 2 * kj::SECONDS;
 // A round lets the event loop poll its connections after this many updates.
 constexpr size_t kUpdatesPerTurn = 256;
+// Looking for changes in so many entries of a partial map counts as one more update.
+constexpr size_t kInterestEntriesPerUpdate = 256;
+// A map with no more than this is sent whole, and so are these OSTs of a partial one.
+constexpr size_t kSmallMapOstsMax = 64, kSmallMapChainsMax = 256;
 constexpr size_t kEncodedChangesMax = 64;
 constexpr size_t kSharedChangesBytesMin = 16 * 1024;
 
@@ -35,7 +40,11 @@ MapPublisher::Encoded::Encoded(kj::ArrayPtr<const kj::byte> changes)
 
 void MapPublisher::subscribe(SessionId session, rpc::SessionRequest::Reader request,
                              rpc::SessionOpened::Builder reply, Pin& pin) {
-  if (request.getTakesMapUpdates())
+  auto interest = firstInterest(request);
+  if (interest)
+    fillPartialUpdate(interest->takeChanges(history_, 0).value_or(MapChanges{}), true,
+                      reply.initMapUpdate());
+  else if (request.getTakesMapUpdates())
     fillUpdate(Base::kAddresses, history_.findDigest(request.getMapDigest()).value_or(0),
                reply.initMapUpdate(), &pin);
   else
@@ -44,7 +53,59 @@ void MapPublisher::subscribe(SessionId session, rpc::SessionRequest::Reader requ
       std::make_shared<Subscriber>(Subscriber{.session = session,
                                               .callback = request.getCallback(),
                                               .takesUpdates = request.getTakesMapUpdates(),
-                                              .version = history_.map().version});
+                                              .version = history_.map().version,
+                                              .checked = history_.map().version,
+                                              .interest = std::move(interest)});
+}
+
+// The OSTs of the client's node give it its rack and its short-circuit reads.
+std::optional<MapInterest> MapPublisher::firstInterest(rpc::SessionRequest::Reader request) const {
+  const ClusterMap& map = history_.map();
+  const bool hasFewOsts = map.osts.size() <= kSmallMapOstsMax;
+  if (!request.getTakesMapUpdates() || !request.getTakesPartialMap() ||
+      request.getUsedChains().size() > MapInterest::kEntriesMax ||
+      (hasFewOsts && map.chains.size() <= kSmallMapChainsMax))
+    return std::nullopt;
+  MapInterest interest;
+  for (const uint32_t id : request.getUsedChains()) interest.add(id);
+  const std::string_view node = text(request.getNode());
+  for (const OstAddress& ost : map.osts)
+    if (hasFewOsts || (!node.empty() && ost.node == node)) interest.add(ost.index);
+  if (interest.isTooLarge()) return std::nullopt;
+  return interest;
+}
+
+bool MapPublisher::hasPartialMap(SessionId session) const {
+  const auto found = subscribers_.find(session.value);
+  return found != subscribers_.end() && found->second->interest;
+}
+
+void MapPublisher::useLayout(SessionId session, std::string_view layoutRecord) {
+  if (layoutRecord.empty() || !hasPartialMap(session)) return;
+  const auto layout = striping::decodeLayout(layoutRecord);
+  if (!layout) return;
+  for (const Component& component : layout->components)
+    for (const ChainId chain : component.chains) useChain(session, chain);
+}
+
+void MapPublisher::useChain(SessionId session, ChainId chain) {
+  const auto found = subscribers_.find(session.value);
+  if (found == subscribers_.end()) return;
+  if (auto& interest = found->second->interest) interest->add(chain.value);
+}
+
+void MapPublisher::sendUsed(SessionId session) {
+  const auto found = subscribers_.find(session.value);
+  if (found == subscribers_.end()) return;
+  if (const auto& interest = found->second->interest; interest && interest->hasUnsent())
+    update(found->second);
+}
+
+void MapPublisher::setPaused(SessionId session, bool isPaused) {
+  const auto found = subscribers_.find(session.value);
+  if (found == subscribers_.end()) return;
+  found->second->isPaused = isPaused;
+  if (!isPaused) update(found->second);
 }
 
 void MapPublisher::setPaused(SessionId session, bool isPaused) {
@@ -76,35 +137,57 @@ kj::Promise<void> MapPublisher::sendRound() {
   size_t sent = 0;
   for (auto at = subscribers_.begin(); at != subscribers_.end();) {
     auto [session, subscriber] = *at++;
-    if (subscriber->isPaused) continue;
-    if (subscriber->busy || subscriber->version == history_.map().version) continue;
-    tasks_.add(push(subscriber));
-    if (++sent % kUpdatesPerTurn != 0) continue;
+    if (subscriber->busy || subscriber->isPaused || subscriber->checked == history_.map().version)
+      continue;
+    sent +=
+        1 + (subscriber->interest ? subscriber->interest->size() / kInterestEntriesPerUpdate : 0);
+    update(subscriber);
+    if (sent < kUpdatesPerTurn) continue;
+    sent = 0;
     co_await timer_.afterDelay(1 * kj::MILLISECONDS);
     at = subscribers_.upper_bound(session);
   }
 }
 
-kj::Promise<void> MapPublisher::push(std::shared_ptr<Subscriber> subscriber) {
+void MapPublisher::update(const std::shared_ptr<Subscriber>& subscriber) {
+  if (subscriber->busy) return;
+  auto& interest = subscriber->interest;
+  if (interest && interest->isTooLarge()) {
+    interest.reset();
+    subscriber->version = subscriber->checked = 0;
+  }
+  if (!interest) {
+    if (subscriber->version != history_.map().version) tasks_.add(push(subscriber, std::nullopt));
+  } else if (auto changes = interest->takeChanges(history_, subscriber->checked)) {
+    tasks_.add(push(subscriber, std::move(changes)));
+  } else {
+    subscriber->checked = history_.map().version;
+  }
+}
+
+kj::Promise<void> MapPublisher::push(std::shared_ptr<Subscriber> subscriber,
+                                     std::optional<MapChanges> partial) {
   const uint64_t version = history_.map().version;
   const bool whole = !subscriber->takesUpdates || subscriber->version == 0;
   subscriber->busy = true;
   try {
-    co_await send(*subscriber);
-    subscriber->version = version;
+    co_await send(*subscriber, partial);
+    subscriber->version = subscriber->checked = version;
   } catch (const kj::Exception& exception) {
     // The client gets the map when it resumes; this subscriber stays busy.
     if (exception.getType() == kj::Exception::Type::DISCONNECTED) co_return;
     spdlog::warn("session {} did not accept version {} of the cluster map: {}",
                  subscriber->session.value, version, words(exception));
-    subscriber->version = 0;
+    subscriber->version = subscriber->checked = 0;
   }
   subscriber->busy = false;
+  sendUsed(subscriber->session);
   // A whole map that was refused is sent again only after the next change.
   if (version != history_.map().version || (subscriber->version == 0 && !whole)) publish();
 }
 
-kj::Promise<void> MapPublisher::send(Subscriber& subscriber) {
+kj::Promise<void> MapPublisher::send(Subscriber& subscriber,
+                                     const std::optional<MapChanges>& partial) {
   if (!subscriber.takesUpdates) {
     auto request = subscriber.callback.mapChangedRequest();
     request.setMap(wholeMap());
@@ -113,8 +196,22 @@ kj::Promise<void> MapPublisher::send(Subscriber& subscriber) {
   auto request = subscriber.callback.mapUpdatedRequest(capnp::MessageSize{32, 0});
   auto update = request.initUpdate();
   update.setBase(subscriber.version);
-  fillUpdate(Base::kVersion, subscriber.version, update);
+  if (partial)
+    fillPartialUpdate(*partial, subscriber.version == 0, update);
+  else
+    fillUpdate(Base::kVersion, subscriber.version, update);
   return request.send().ignoreResult();
+}
+
+void MapPublisher::fillPartialUpdate(const MapChanges& changes, bool whole,
+                                     rpc::MapUpdate::Builder out) const {
+  out.setVersion(history_.map().version);
+  out.setDigest(history_.digest());
+  out.setWhole(whole);
+  out.setPartial(true);
+  out.setOstCount(history_.map().osts.size());
+  const auto bytes = encodeMapChanges(changes);
+  out.setChanges(bytes.asPtr().asConst());
 }
 
 void MapPublisher::fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out, Pin* pin) {

@@ -1,6 +1,6 @@
 // Keeps the cluster map of every connected client current. Updates go out in paced rounds, at most
-// one is in flight per client, and each distinct update is encoded once for all clients. Owned by
-// the MDS event loop.
+// one is in flight per client, and each distinct update is encoded once for all clients. A client
+// with a partial map gets updates of its own instead. Owned by the MDS event loop.
 #pragma once
 
 #include <capnp/message.h>
@@ -10,11 +10,14 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
+#include <string_view>
 #include <utility>
 
 #include "mds.capnp.h"
 #include "mds/base/condition.h"
 #include "mds/cluster/map/map_history.h"
+#include "mds/cluster/map/map_interest.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -34,6 +37,13 @@ class MapPublisher {
                  rpc::SessionOpened::Builder reply, Pin& pin);
   void unsubscribe(SessionId session) { subscribers_.erase(session.value); }
 
+  // For a partial map: the client is about to get this layout, or asks for this chain.
+  bool hasPartialMap(SessionId session) const;
+  void useLayout(SessionId session, std::string_view layoutRecord);
+  void useChain(SessionId session, ChainId chain);
+  // Sends what those have added. Call it before the reply, so that the client need not ask.
+  void sendUsed(SessionId session);
+
   // An idle session gets no updates. What it has missed is sent as soon as the pause ends.
   void setPaused(SessionId session, bool isPaused);
 
@@ -48,8 +58,10 @@ class MapPublisher {
     rpc::ClientCallback::Client callback;
     bool takesUpdates = false;
     uint64_t version = 0;  // that the client has; 0: it needs a whole map
+    uint64_t checked = 0;  // nothing that the client uses has changed from `version` to this
     bool busy = false;     // an update is in flight
     bool isPaused = false;
+    std::optional<MapInterest> interest = std::nullopt;  // none: it has the whole map
   };
   // What a client has: all of a version, or only its OST addresses.
   enum class Base { kVersion, kAddresses };
@@ -60,8 +72,11 @@ class MapPublisher {
   };
 
   kj::Promise<void> sendRound();
-  kj::Promise<void> push(std::shared_ptr<Subscriber> subscriber);
-  kj::Promise<void> send(Subscriber& subscriber);
+  std::optional<MapInterest> firstInterest(rpc::SessionRequest::Reader request) const;
+  void update(const std::shared_ptr<Subscriber>& subscriber);
+  kj::Promise<void> push(std::shared_ptr<Subscriber> subscriber, std::optional<MapChanges> partial);
+  kj::Promise<void> send(Subscriber& subscriber, const std::optional<MapChanges>& partial);
+  void fillPartialUpdate(const MapChanges& changes, bool whole, rpc::MapUpdate::Builder out) const;
   void fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out, Pin* pin = nullptr);
   rpc::ClusterMap::Reader wholeMap();
   void dropStaleEncodings();

@@ -103,6 +103,7 @@ class SessionService {
                       rpc::SessionOpened::Builder reply, MapPublisher::Pin& pin);
   // Sends the cluster map to everybody who has an older one.
   void pushMap() { maps_.publish(); }
+  MapPublisher& maps() { return maps_; }
   // Watches the terms, as long as the server runs.
   kj::Promise<void> run();
 

@@ -28,6 +28,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> renew(RenewContext /*context*/) override { return forward(*arrived_); }
   kj::Promise<void> end(EndContext /*context*/) override { return forward(*arrived_); }
   kj::Promise<void> map(MapContext /*context*/) override { return forward(*arrived_); }
+  kj::Promise<void> useChains(UseChainsContext /*context*/) override { return forward(*arrived_); }
   kj::Promise<void> reportActivity(ReportActivityContext /*context*/) override {
     return forward(*arrived_);
   }

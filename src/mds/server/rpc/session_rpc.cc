@@ -79,6 +79,7 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> statfs(StatfsContext context) override;
   kj::Promise<void> renew(RenewContext context) override;
   kj::Promise<void> map(MapContext context) override;
+  kj::Promise<void> useChains(UseChainsContext context) override;
   kj::Promise<void> names(NamesContext context) override;
   kj::Promise<void> holdDirectory(HoldDirectoryContext context) override;
   kj::Promise<void> executeBatch(ExecuteBatchContext context) override;
@@ -171,6 +172,18 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> runLookup(LookupContext context, kj::Own<InFlight> inFlight);
   kj::Promise<void> runGetattr(GetattrContext context, kj::Own<InFlight> inFlight);
 
+  // Ahead of the reply, for a client with a partial map.
+  void sendChainsOf(const Node& node) {
+    service_.maps().useLayout(session_->id, node.layoutRecord);
+    service_.maps().sendUsed(session_->id);
+  }
+  void sendChainsOf(const DirPage& page) {
+    if (!service_.maps().hasPartialMap(session_->id)) return;
+    for (const auto& entry : page.entries)
+      service_.maps().useLayout(session_->id, entry.node.layoutRecord);
+    service_.maps().sendUsed(session_->id);
+  }
+
   // Last of all. For results with the fields error and took.
   static void finish(Timed& timed, int error, auto results) {
     timed.answered(error);
@@ -178,11 +191,12 @@ class SessionRpc final : public rpc::Session::Server {
     results.setTook(timed.took().count());
   }
   // And node.
-  static void answer(InFlight& inFlight, const Result<Node>& node, auto results) {
+  void answer(InFlight& inFlight, const Result<Node>& node, auto results) {
+    if (node) sendChainsOf(*node);
     if (node) encode(*node, results.initNode());
     finish(inFlight, node.errnoOrZero(), results);
   }
-  static void answer(InFlight& inFlight, const LookedUp& found, auto results) {
+  void answer(InFlight& inFlight, const LookedUp& found, auto results) {
     results.setKeepName(found.keepName);
     answer(inFlight, found.node, results);
   }
@@ -261,6 +275,7 @@ kj::Promise<void> SessionRpc::execute(ExecuteContext context) {
   out.setKeepName(reply.keepName);
   out.setKeepNames(reply.keepNames);
   out.setRemoved(reply.removed.value);
+  if (reply.node) sendChainsOf(*reply.node);
   if (reply.node) encode(*reply.node, out.initNode());
   if (reply.exchanged) encode(*reply.exchanged, out.initExchanged());
   auto directories = out.initDirectories(reply.directories.size());
@@ -359,6 +374,7 @@ kj::Promise<void> SessionRpc::readdir(ReaddirContext context) {
                                            params.getMayOmitSnapshots());
   auto results = context.getResults();
   if (!page) co_return finish(inFlight, page.errnoOrZero(), results);
+  sendChainsOf(*page);
   results.setEnd(page->end);
   results.setNext(page->next);
   results.setKeepNames(page->keepNames);
@@ -604,6 +620,16 @@ kj::Promise<void> SessionRpc::renew(RenewContext context) {
 kj::Promise<void> SessionRpc::map(MapContext context) {
   requireLive();
   encode(osts_.map(), context.getResults().initMap());
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::useChains(UseChainsContext context) {
+  requireLive();
+  const auto chains = context.getParams().getChains();
+  KJ_REQUIRE(chains.size() <= rpc::USED_CHAINS_PER_CALL_MAX, "too many chains in one request",
+             chains.size());
+  for (const uint32_t chain : chains) service_.maps().useChain(session_->id, {chain});
+  service_.maps().sendUsed(session_->id);
   return finished();
 }
 
