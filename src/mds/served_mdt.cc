@@ -165,7 +165,7 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
   JournalWriter writer(journal, &statistics_.storage);
   ReplicaLinks others(network_, identity_);
   Replica replica(writer, others, network_.timer, clock,
-                  {.self = identity_.self, .seed = std::random_device{}()});
+                  {.self = identity_.self, .electionFactorMax = 4, .seed = std::random_device{}()});
   Server server({network_, *listener_, journal.store(), replica, identity_.self, statistics_},
                 serverOptions(mdt_));
   auto prefetching = prefetchReplicaNames(replica, network_.timer).eagerlyEvaluate(nullptr);

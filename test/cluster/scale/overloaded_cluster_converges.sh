@@ -44,19 +44,23 @@ starve_mdss() { for pid in $(minicluster pid mds); do taskset -apc "$cpu" "$pid"
 
 registrations() { mds_log | grep -c ' is up at ' || true; }
 leaders() { mds_log | grep -c ': serving trainfs-MDT0000 on ' || true; }
-active() { [ "$("$tfs" osts "$source" 2>/dev/null | grep -c ' ACTIVE')" = "$1" ] || { sleep 2 && false; }; }
+# These ask seldom, because a status reply is work for the MDS too.
+osts_in() { "$tfs" osts "$source" 2>/dev/null | grep -c " $1" || true; } # STATE
+all_are_up() { [ "$(osts_in ACTIVE)" = "$all" ] || { sleep 2 && false; }; }
+are_down() { [ "$(osts_in INACTIVE)" -ge "$1" ] || { sleep 2 && false; }; } # AT_LEAST
 begin() {
   echo "-- $1"
   began=$SECONDS registrations_before=$(registrations) leaders_before=$(leaders)
 }
 # converges EXPECTED: the cluster becomes healthy with that many registrations, and one more for each OST and new leader.
+# A starved OSS may also lose its leases now and then.
 converges() {
-  until_true "$patience" active "$all"
+  until_true "$patience" all_are_up
   "$tfs" health --wait "$patience" "$source" >"$WORK/health" 2>&1 || fail "not healthy: $(head -n 20 "$WORK/health")"
   local count=$(($(registrations) - registrations_before)) elections=$(($(leaders) - leaders_before))
   echo "$count registrations and $elections new leaders in $((SECONDS - began)) s"
   [ "$elections" -le 3 ] || fail "the leader has changed $elections times"
-  [ "$count" -le $(($1 + elections * all + osts / 10)) ] || fail "$1 registrations would have been enough"
+  [ "$count" -le $(($1 + elections * all + osts / 2)) ] || fail "$1 registrations would have been enough"
 }
 write_file() { # NAME
   "$tfs" setstripe -c 16 -S 64K "$mnt/$1"
@@ -69,20 +73,20 @@ for spinner in $(seq "$spinners"); do start_starved "spinner$spinner" sh -c 'whi
 
 begin "all OSSs start at once"
 for rack in 0 1 2; do start_rack $rack; done
-converges $((2 * osts)) # the first start of a target can take two
+converges "$osts"
 write_file second
 
 begin "a rack is lost and returns"
 kill_rack 1
 write_file third
 start_rack 1
-converges $((2 * osts / 3))
+converges $((osts / 3))
 
 begin "the OSSs of two racks get no CPU for longer than a lease"
 stalled=()
 for server in $(seq 0 $((servers - 1))); do [ $((server % 3)) = 0 ] || stalled+=("${pids[oss$server]}"); done
 kill -STOP "${stalled[@]}"
-until_true "$patience" active $((3 + osts / 3))
+until_true "$patience" are_down $((osts / 2))
 kill -CONT "${stalled[@]}"
 converges $((2 * osts / 3))
 
@@ -92,7 +96,7 @@ minicluster kill mds
 for rack in 0 1 2; do start_rack $rack; done
 minicluster start mds
 starve_mdss
-converges "$osts"
+converges 0
 
 minicluster remount "$mnt"
 for name in first second third; do cmp "$WORK/blob" "$mnt/$name"; done

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "fixture.h"
+#include "mds/replica/raft/election_patience.h"
 #include "mds/server/service/core.h"
 #include "mds/state/ops/state_machine.h"
 #include "protocol/hello.h"
@@ -134,6 +135,16 @@ TEST_CASE("slow registrations with a new leader cost no log entry and no epoch")
     CHECK(cluster.renew(back) == back);
   }
   for (const auto& row : chains) CHECK(*cluster.table().chain(row.id) == row);
+}
+
+TEST_CASE("the election timeout grows only while timers are often late") {
+  using namespace std::chrono_literals;
+  ElectionPatience patience(1s, 4);
+  for (const auto now : {10s, 20s, 30s}) CHECK(patience.noteTimer(now, 9s) == 1s);
+  CHECK(patience.noteTimer(31s, 100ms) == 1s);
+  CHECK(patience.noteTimer(32s, 250ms) == 2s);
+  CHECK(patience.noteTimer(40s, 2s) == 4s);
+  CHECK(patience.noteTimer(100s, 0ms) == 1s);
 }
 
 ChainRow rowOf(uint32_t number, uint32_t epoch, const Indexes& osts) {

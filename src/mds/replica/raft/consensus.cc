@@ -260,6 +260,11 @@ Consensus::Effects Consensus::timeout(Instant now) {
   return library_->step(now, event);
 }
 
+void Consensus::setElectionTimeout(std::chrono::milliseconds timeout) {
+  const auto wanted = static_cast<unsigned>(std::max(timeout, electionTimeout_).count());
+  if (wanted != library_->raft.election_timeout) raft_set_election_timeout(&library_->raft, wanted);
+}
+
 Consensus::Effects Consensus::persisted(Instant now, uint64_t index) {
   raft_event event{};
   event.type = RAFT_PERSISTED_ENTRIES;

@@ -64,6 +64,8 @@ class Consensus {
   Effects start(Instant now, const Vote& vote, const LogPrefix& snapshot, uint64_t firstIndex,
                 std::vector<LogEntry> entries);
   Effects timeout(Instant now);  // at timeoutAt()
+  // Never below Options::electionTimeout.
+  void setElectionTimeout(std::chrono::milliseconds timeout);
   Effects persisted(Instant now, uint64_t index);
   // A message's head and entries, as they came: of each sender in the order in which it sent them,
   // or not at all. Nothing: it makes no sense, and the sender is not to be listened to.

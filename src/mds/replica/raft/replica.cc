@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "mds/replica/raft/election_patience.h"
 #include "mds/state/model/command_record.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
@@ -274,6 +275,7 @@ void Replica::compact() {
 
 // Most steps put the timeout off, which is seen when the earlier one is over.
 kj::Promise<void> Replica::watchTime() {
+  ElectionPatience patience(options_.electionTimeout, options_.electionFactorMax);
   while (!copyFrom_) {
     awaited_ = consensus_.timeoutAt();
     if (awaited_ <= now()) {
@@ -282,6 +284,7 @@ kj::Promise<void> Replica::watchTime() {
     }
     auto wait = timer_.afterDelay((awaited_ - now()).count() * kj::MILLISECONDS);
     co_await wait.exclusiveJoin(timeoutSooner_.wait());
+    consensus_.setElectionTimeout(patience.noteTimer(now(), now() - awaited_));
   }
 }
 

@@ -58,6 +58,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   struct Options {
     Member self;
     std::chrono::milliseconds electionTimeout{1000}, heartbeat{100};
+    int64_t electionFactorMax = 1;  // see ElectionPatience
     uint32_t seed = 0;  // see Consensus::Options
   };
   // All outlive it. `clock` says whether it may still lead, so it is read anew each time, and goes
