@@ -6,7 +6,8 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 osts=${TRAINFS_OVERLOAD_OSTS:-384} spinners=${TRAINFS_OVERLOAD_SPINNERS:-4}
-servers=$(((osts + 191) / 192 * 3)) # at most 64 OSTs each, and equally many in each rack
+per_rack=$(((osts + 191) / 192)) # OSSs, with at most 64 OSTs each
+servers=$((3 * per_rack))
 patience=$((300 + osts))
 [ "$(ulimit -Hn)" -ge 8192 ] || skip "the hard limit on open files is below 8,192"
 
@@ -45,7 +46,7 @@ starve_mdss() { for pid in $(minicluster pid mds); do taskset -apc "$cpu" "$pid"
 registrations() { mds_log | grep -c ' is up at ' || true; }
 leaders() { mds_log | grep -c ': serving trainfs-MDT0000 on ' || true; }
 # These ask seldom, because a status reply is work for the MDS too.
-osts_in() { "$tfs" osts "$source" 2>/dev/null | grep -c " $1" || true; } # STATE
+osts_in() { "$tfs" osts "$mnt" 2>/dev/null | grep -c " $1" || true; } # STATE
 all_are_up() { [ "$(osts_in ACTIVE)" = "$all" ] || { sleep 2 && false; }; }
 are_down() { [ "$(osts_in INACTIVE)" -ge "$1" ] || { sleep 2 && false; }; } # AT_LEAST
 begin() {
