@@ -67,7 +67,8 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
       records_(mds.records),
       softTimeout_(mds.soft ? std::optional(mds.softTimeout) : std::nullopt),
       demand_(mds.takesPartialMap ? makeChainDemand(&mds_) : nullptr),
-      data_(DataClient::create(connectedTo(withDemand(data, demand_.get()), statistics_, inodes_, keyring_))),
+      data_(DataClient::create(
+          connectedTo(withDemand(data, demand_.get()), statistics_, inodes_, keyring_))),
       mds_(MdsClient::create(connectedTo(mds, statistics_, inodes_, keyring_), *this)),
       accessTimes_(*mds_),
       heat_(std::make_unique<ReadHeat>(*mds_, alarms_)),

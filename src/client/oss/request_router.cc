@@ -299,7 +299,8 @@ void RequestRouter::completeSoon(DataOperation* operation, int error) {
 }
 
 void RequestRouter::route(Request* request) {
-  if (!hasChain(request->mdt, request->chain)) return anyWorker(request->id).park(request, kMapPoll);
+  if (!hasChain(request->mdt, request->chain))
+    return anyWorker(request->id).park(request, kMapPoll);
   if (request->isFence()) return routeFence(request);
   for (;;) {
     DataWorker& worker = anyWorker(request->id);

@@ -84,7 +84,8 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
     auto results = context.getResults();
     auto versions = results.initChainVersions(batch.size());
     for (uint32_t i = 0; i < batch.size(); ++i)
-      versions.set(i, renewOne(batch[i].getIndex(), batch[i].getRegistration(), batch[i].getStats()));
+      versions.set(i,
+                   renewOne(batch[i].getIndex(), batch[i].getRegistration(), batch[i].getStats()));
     if (batch.size() == 0) {
       results.setChainVersion(renewOne(index_, registration_, context.getParams().getStats()));
       if (results.getChainVersion() == 0)
