@@ -108,15 +108,6 @@ void MapPublisher::setPaused(SessionId session, bool isPaused) {
   if (!isPaused) update(found->second);
 }
 
-void MapPublisher::setPaused(SessionId session, bool isPaused) {
-  const auto found = subscribers_.find(session.value);
-  if (found == subscribers_.end()) return;
-  const auto& subscriber = found->second;
-  subscriber->isPaused = isPaused;
-  if (!isPaused && !subscriber->busy && subscriber->version != history_.map().version)
-    tasks_.add(push(subscriber));
-}
-
 void MapPublisher::publish() {
   roundWanted_ = true;
   work_.notify();

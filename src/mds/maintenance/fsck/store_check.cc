@@ -101,7 +101,7 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
                             decodeMove(inodeIn(key), value).session.value);
     case 'J':
       return requireInode("layout generation belongs to a missing inode: inode", inodeIn(key));
-    case 'A':
+    case 'U':
       if (!isAccessRecordIntact(key, value))
         problem("corrupt record of access times: bytes", value.size());
       return;

@@ -14,8 +14,8 @@
 //   'M' inode generation:32              interrupted move, whose mover may still write
 //   'J' inode                            highest layout generation that an ended move has used
 //   'E' inode                            heat of a file
-//   'A'                                  sizes of the tiers of access times
-//   'A' tier:8 inode                     access times of files up to that inode
+//   'U'                                  sizes of the tiers of access times
+//   'U' tier:8 inode                     access times of files up to that inode
 //   'R' inode generation:32 holder       a file that shares these objects
 //   'Y' inode generation:32              layout record of replaced objects that are kept
 //   'H' session directory                hold of a directory
@@ -149,7 +149,7 @@ std::string usedGenerationKey(InodeId inode);
 inline constexpr std::string_view kHeatPrefix = "E";
 std::string heatKey(InodeId inode);
 
-inline constexpr std::string_view kAccessTiersKey = "A";  // also the prefix of the chunks
+inline constexpr std::string_view kAccessTiersKey = "U";  // also the prefix of the chunks
 std::string accessTierPrefix(uint8_t tier);
 std::string accessChunkKey(uint8_t tier, InodeId bound);
 std::optional<InodeId> boundOfAccessChunkKey(std::string_view key);  // nothing: it is corrupt

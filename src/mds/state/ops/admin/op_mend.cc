@@ -68,7 +68,7 @@ class Mender {
             !txn_.get(sessionKey(move.session)))
           abandonMove(txn_, inodeIn(op_.key), move);
         return;
-      case 'A':
+      case 'U':
         return eraseUnless(isAccessRecordIntact(op_.key, value));
       case 'J':
       case 'E':
