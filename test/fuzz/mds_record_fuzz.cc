@@ -6,6 +6,7 @@
 #include "mds/state/model/acl.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
+#include "mds/state/model/totals_record.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/moves.h"
 #include "mds/state/settings/cluster_config.h"
@@ -70,7 +71,9 @@ std::vector<std::string> fuzz::seeds() {
                            .removed = {1},
                            .tiers = {{"flash", Tier::kHot}},
                            .tierRules = "rules",
-                           .managerJobs = "jobs"})};
+                           .managerJobs = "jobs"}),
+      totalsKey({TotalsKey::kIncoming, {{1}, 2}, 3}),
+      encodeTotals(TotalsRecord{.own = {.files = 1}, .passed = {{{2}, 3}, true, {.inUse = 4}}})};
   for (size_t i = 0; i < seeds.size(); ++i) seeds[i].insert(seeds[i].begin(), static_cast<char>(i));
   return seeds;
 }
@@ -101,6 +104,15 @@ void decodeAsAccessTimes(std::string_view bytes) {
   if (const auto entries = decodeAccessChunk({UINT64_MAX}, bytes))
     require(encodeAccessChunk(*entries) == bytes && first && first->inode == (*entries)[0].inode);
   isAccessRecordIntact(bytes, bytes);
+}
+
+template <typename... Records>
+void decodeAsTotals(std::string_view bytes) {
+  const auto check = [](auto record) {
+    using Record = typename decltype(record)::value_type;
+    if (record) require(decodeTotals<Record>(encodeTotals(*record)) == record);
+  };
+  (check(decodeTotals<Records>(bytes)), ...);
 }
 
 void decodeAs(uint8_t kind, std::string_view bytes) {
@@ -164,6 +176,11 @@ void decodeAs(uint8_t kind, std::string_view bytes) {
     case 21:
       decodeMove({1}, bytes);
       break;
+    case 23:
+      if (const auto key = parseTotalsKey(bytes)) require(totalsKey(*key) == bytes);
+      break;
+    case 24:
+      return decodeAsTotals<TotalsRecord, OutgoingShare, IncomingShare, ShareDigest>(bytes);
     default:
       decodeAsAcl(bytes);
   }

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdint>
 
+#include "trainfs/protocol/directory_totals.h"
 #include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::client {
@@ -62,5 +63,15 @@ inline constexpr unsigned kTreeStep = _IOWR('t', 0x7e, TreeStepCall);
 // On any directory, with the index of an MDT. Returns when no write grant from before reaches an
 // object of that MDT that is shared now. EOPNOTSUPP: the feature level is too low.
 inline constexpr unsigned kRevokeWriteGrants = _IOW('t', 0x7f, uint32_t);
+
+// On a directory. See TotalsReport, and Session.directoryTotals in mds.capnp for the errors.
+struct TotalsCall {
+  uint32_t waits = 0;
+  uint32_t isCurrent = 0;  // the reply sets this and the totals
+  DirectoryTotals totals = {};
+};
+inline constexpr unsigned kGetTotals = _IOWR('t', 0x80, TotalsCall);
+// On a directory, with an inode number. Returns 1 if the primary name of that file is here, or 0.
+inline constexpr unsigned kIsCountedHere = _IOWR('t', 0x81, uint64_t);
 
 }  // namespace trainfs::client

@@ -624,6 +624,12 @@ interface Session {
   useChains @37 (chains :List(UInt32)) -> ();
   # Adds up to `usedChainsPerCallMax` chains or OSTs to a partial map. They arrive through ClientCallback.mapUpdated, as soon as
   # they exist.
+
+  # ---- directory totals, from feature level 12 on (docs/design/totals.md) ----
+
+  directoryTotals @38 (inode :UInt64, identity :Identity, waits :Bool) -> (error :UInt16, counters :List(UInt64), current :Bool);
+  # protocol/directory_totals.h describes the fields. With `waits`, the MDS takes up to a second to make the totals current.
+  # EPERM: the caller is neither the owner nor root. EAGAIN: an MDT is still counting. EOPNOTSUPP: the level is too low.
 }
 
 const usedChainsPerCallMax :UInt32 = 4096;

@@ -55,6 +55,14 @@ interface MdtPeer {
 
   introduce @11 (mdt :UInt16, identity :Replicas.FileSystemId) -> (refusal :Text);
   # The first call, with the caller's own identity. A caller that gets a refusal must close the connection.
+
+  # ---- directory totals, from feature level 12 on (docs/design/totals.md) ----
+
+  receiveTotals @12 (command :Data) -> (error :UInt16, complete :Bool, digest :UInt64);
+  # The command is a ReceiveTotalsOp, as the log has it. EAGAIN: this MDT has no totals at present.
+
+  totalsStatus @13 (verifies :Bool) -> (counted :Bool, balance :UInt64, awaited :List(UInt64));
+  # totals_peer.h describes the fields of both methods.
 }
 
 struct LimitedQuota {

@@ -104,7 +104,11 @@ inline std::vector<Operation> oneOfEachOperation() {
           InterruptMoveOp{{1}, {2}, 3},
           RaiseGrantEraOp{2},
           BufferWritesOp{{1}},
-          IdleSessionOp{{1}, {{2}, {3}}}};
+          IdleSessionOp{{1}, {{2}, {3}}},
+          CountTotalsOp{},
+          PassTotalsOp{{{1}, {2}}},
+          ReceiveTotalsOp{1, {{{{2}, 3}, {4, 5, 6, 7, 8, 9, 10, 11}}}, {{12}, 13}, {{14}, 15}},
+          AcknowledgeTotalsOp{{{{{1}, 2}, {3, 4, 5, 6, 7, 8, 9, 10}}}}};
 }
 
 }  // namespace trainfs::mds

@@ -16,7 +16,7 @@ constexpr kj::Duration kQuotasAnswerMax = 5 * kj::SECONDS;  // no client is wait
 
 }  // namespace
 
-class MdtLinks::Link final : public PeerMdt {
+class MdtLinks::Link final : public PeerMdt, public TotalsPeer {
  public:
   Link(MdtLinks& links, uint16_t mdt) : links_(links), mdt_(mdt) {}
 
@@ -142,6 +142,26 @@ class MdtLinks::Link final : public PeerMdt {
     co_return decode(answer.getQuotas());
   }
 
+  kj::Promise<Result<ShareReceipt>> receiveTotals(ReceiveTotalsOp op) override {
+    auto peer = co_await connected();
+    auto request = peer->client.receiveTotalsRequest();
+    request.setCommand(bytes(encodeCommand({.op = std::move(op)})));
+    auto answer = co_await ask(peer, request.send());
+    if (answer.getError() != 0) co_return Errno(answer.getError());
+    co_return ShareReceipt{answer.getComplete(), answer.getDigest()};
+  }
+
+  kj::Promise<TotalsStatus> totalsStatus(bool verifies) override {
+    auto peer = co_await connected();
+    auto request = peer->client.totalsStatusRequest();
+    request.setVerifies(verifies);
+    auto answer = co_await ask(peer, request.send());
+    KJ_REQUIRE(answer.getAwaited().size() <= kAwaitedDirectoriesMax, "too many directories");
+    TotalsStatus status{answer.getCounted(), answer.getBalance()};
+    for (const uint64_t directory : answer.getAwaited()) status.awaited.push_back({directory});
+    co_return status;
+  }
+
  private:
   struct Peer {
     kj::Own<ReplicaConnection> connection;
@@ -202,6 +222,14 @@ MdtLinks::MdtLinks(const Network& network, MdtTable& mdts, std::string fsname,
 MdtLinks::~MdtLinks() noexcept(false) = default;
 
 PeerMdt& MdtLinks::to(uint16_t mdt) {
+  return linkTo(mdt);
+}
+
+TotalsPeer& MdtLinks::totalsOf(uint16_t mdt) {
+  return linkTo(mdt);
+}
+
+MdtLinks::Link& MdtLinks::linkTo(uint16_t mdt) {
   auto& link = links_[mdt];
   if (link == nullptr) link = std::make_unique<Link>(*this, mdt);
   return *link;

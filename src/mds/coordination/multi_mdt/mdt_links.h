@@ -10,6 +10,7 @@
 
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/coordination/multi_mdt/peer_mdt_interface.h"
+#include "mds/coordination/multi_mdt/totals_peer.h"
 
 namespace trainfs::mds {
 
@@ -20,11 +21,14 @@ class MdtLinks {
   ~MdtLinks() noexcept(false);
 
   PeerMdt& to(uint16_t mdt);
+  TotalsPeer& totalsOf(uint16_t mdt);
   // While the event loop runs: who still has this may let go of it later. Nobody asks any more.
   void disconnect();
 
  private:
   class Link;
+  Link& linkTo(uint16_t mdt);
+
   const Network& network_;
   MdtTable& mdts_;
   const std::string fsname_;

@@ -46,6 +46,8 @@ bool StoreCheck::goOn(uint64_t records) {
     return true;
   });
   if (all) checkUsages();
+  if (all && !totals_.isConsistent())
+    report_({"wrong directory totals", {.key = std::string(kTotalsPrefix)}});
   return !all;
 }
 
@@ -54,6 +56,7 @@ void StoreCheck::problem(const std::string& what, uint64_t id) {
 }
 
 void StoreCheck::visit(std::string_view key, std::string_view value) {
+  totals_.visit(key, value);
   switch (key[0]) {
     case 'I':
       return visitInode(key, value);
@@ -114,6 +117,7 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
           problem("corrupt row of the chain table: chain", chainOfKey(key).value);
       }
       return;
+    case 'A':
     case 'K':
     case 'V':
       return;

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "mds/maintenance/fsck/totals_check.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
 #include "mds/state/store/store.h"
@@ -66,6 +67,7 @@ class StoreCheck {
   std::string key_;   // of the record that is looked at
   uint64_t seen_ = 0;
   Usages charged_, used_;  // as the store has them, and as the inodes make them
+  TotalsCheck totals_{view_};
 };
 
 }  // namespace trainfs::mds

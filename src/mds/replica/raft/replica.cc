@@ -38,7 +38,7 @@ bool grows(const Operation& op) {
       return action.kind != TreeAction::kRemove && action.kind != TreeAction::kUnseal;
     });
   return isOneOf<CreateOp, LinkOp, SetXattrOp, SetLayoutOp, InstantiateOp, SetQuotaOp, WriteOp,
-                 HoldDirectoryOp, CloneOp>(op);
+                 HoldDirectoryOp, CloneOp, CountTotalsOp>(op);
 }
 
 kj::Exception deposed() {

@@ -70,6 +70,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> extendLayout(ExtendLayoutContext context) override;
   kj::Promise<void> cloneFile(CloneFileContext context) override;
   kj::Promise<void> treeStep(TreeStepContext context) override;
+  kj::Promise<void> directoryTotals(DirectoryTotalsContext context) override;
 
  private:
   // Calls whose checks wait; further ones fail with OVERLOADED.

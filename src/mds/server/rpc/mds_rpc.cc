@@ -10,6 +10,7 @@
 #include "keys.capnp.h"
 #include "manager.capnp.h"
 #include "mds/cluster/map/ost_figures.h"
+#include "mds/maintenance/totals/totals_service.h"
 #include "mds/replica/log/generation.h"
 #include "mds/replica/net/wire.h"
 #include "mds/replica/raft/identity_keeper.h"
@@ -636,7 +637,7 @@ kj::Promise<void> MdsRpc::peer(PeerContext context) {
     context.getResults().setError(EINVAL);
   else
     context.getResults().setPeer(
-        makePeerRpc(leaderOf(core), core->cluster.mdts, core->crossMdt.participant));
+        makePeerRpc(leaderOf(core), core->cluster.mdts, core->crossMdt.participant, *core->totals));
   return kj::READY_NOW;
 }
 

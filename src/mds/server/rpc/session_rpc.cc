@@ -5,6 +5,7 @@
 
 #include "auth/keyring.h"
 #include "mds/maintenance/relocation/move_wire.h"
+#include "mds/maintenance/totals/totals_service.h"
 #include "mds/maintenance/trees/tree_service.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/restricted/restricted_session.h"
@@ -34,6 +35,7 @@ class SessionRpc final : public rpc::Session::Server {
         clients_(core->clients),
         relocation_(*core->relocation),
         trees_(*core->trees),
+        totals_(*core->totals),
         grantEras_(*core->grantEras),
         osts_(core->osts),
         mdts_(core->cluster.mdts),
@@ -98,6 +100,11 @@ class SessionRpc final : public rpc::Session::Server {
     co_await trees_.serve(session_, context);
     inFlight->answered(context.getResults().getError());
     requireLive();
+  }
+  kj::Promise<void> directoryTotals(DirectoryTotalsContext context) override {
+    auto inFlight = kj::heap<InFlight>(*this, Call::kStatfs);
+    co_await totals_.serve(session_, context);
+    inFlight->answered(context.getResults().getError());
   }
   kj::Promise<void> endMove(EndMoveContext context) override { return relocate(context); }
   kj::Promise<void> currentLayout(CurrentLayoutContext context) override {
@@ -207,6 +214,7 @@ class SessionRpc final : public rpc::Session::Server {
   ClientState& clients_;
   RelocationServices& relocation_;
   TreeService& trees_;
+  TotalsService& totals_;
   GrantEraService& grantEras_;
   OstTable& osts_;
   MdtTable& mdts_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "mds/cluster/replication/chain_follower.h"
+#include "mds/maintenance/totals/totals_service.h"
 #include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/maintenance/trees/tree_service.h"
 #include "mds/server/access/access_service.h"
@@ -96,7 +97,10 @@ Core::Core(const Parts& parts, ServerOptions options)
            leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks}),
       trees(std::make_unique<TreeService>(policyParts(), leader.log, mutations.names,
                                           crossMdt.promised,
-                                          [this] { operations.notePathChange(); })) {
+                                          [this] { operations.notePathChange(); })),
+      totals(std::make_unique<TotalsService>(
+          policyParts(), crossMdt.peerFinder(leader.mdtIndex),
+          [this](uint16_t mdt) -> TotalsPeer& { return crossMdt.links.totalsOf(mdt); })) {
   connectServices();
   startTasks();
   crossMdt.coordinator.begin();
@@ -150,6 +154,7 @@ void Core::startTasks() {
   tasks.add(cluster.mdts.run());
   tasks.add(crossMdt.participant.run());
   tasks.add(crossMdt.quotas.run());
+  tasks.add(totals->run());
   tasks.add(unchargeOldSnapshots(policyParts()));
   tasks.add(runClockVotes(mutations.choices.clock(), osts, leader.timer, leader.options));
 }

@@ -40,6 +40,7 @@ class GrantEraService;
 class KeyService;
 struct PolicyParts;
 struct RelocationServices;
+class TotalsService;
 class TreeService;
 
 // The sessions of clients, and the locks and delegations that they hold.
@@ -132,6 +133,7 @@ class Core final {
   const std::unique_ptr<ActivityState> activity;
   Operations operations;
   const std::unique_ptr<TreeService> trees;
+  const std::unique_ptr<TotalsService> totals;
 
  private:
   PolicyParts policyParts();

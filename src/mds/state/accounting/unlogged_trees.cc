@@ -1,7 +1,5 @@
 #include "mds/state/accounting/unlogged_trees.h"
 
-#include <kj/exception.h>
-
 #include <algorithm>
 #include <optional>
 
@@ -15,14 +13,6 @@ namespace {
 
 // These limit the work for one record. Beyond them, changes are logged.
 constexpr size_t kUnloggedDepthMax = 256, kUnloggedLinksMax = 16;
-
-// A corrupt record must not fail a command that does not need it, such as the end of a session.
-std::optional<InodeRecord> findIntactInode(const View& view, InodeId inode) {
-  std::optional<InodeRecord> record;
-  if (const auto bytes = view.get(inodeKey(inode)))
-    (void)kj::runCatchingExceptions([&] { record = decodeInode(inode, *bytes); });
-  return record;
-}
 
 bool isUnchargedRecord(const std::optional<InodeRecord>& record) {
   return record && (record->attributes.flags & kUncharged) != 0;

@@ -12,6 +12,7 @@
 #include "mds/state/model/quota_record.h"
 #include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"
+#include "trainfs/protocol/directory_totals.h"
 #include "trainfs/protocol/feature_level.h"
 #include "trainfs/types.h"
 
@@ -402,6 +403,30 @@ struct InterruptMoveOp {
   uint64_t token = 0;
 };
 
+// ---- directory totals (totals_record.h), from kLevelScale on ----
+
+// A directory, and the hash of a subdirectory's name in it, or 0 for its files.
+using ShareId = std::pair<InodeId, uint64_t>;
+// What one MDT has in a directory of another.
+struct TotalsShare {
+  ShareId id = {};
+  DirectoryTotals totals = {};
+};
+inline constexpr size_t kTotalsPerCommandMax = 256;
+inline constexpr uint64_t kTotalsRemain = 1;  // Outcome::value: the command has left work undone
+struct CountTotalsOp {};                      // the next page of the count
+struct PassTotalsOp {
+  std::vector<InodeId> directories;
+};
+struct ReceiveTotalsOp {
+  uint16_t sender = 0;
+  std::vector<TotalsShare> shares;
+  ShareId first = {}, end = {};  // the sender has no other shares from `first` to before `end`
+};
+struct AcknowledgeTotalsOp {  // the MDT of their directories has stored these
+  std::vector<TotalsShare> shares;
+};
+
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
 using Operation =
@@ -415,7 +440,8 @@ using Operation =
                  BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
                  ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp,
-                 BufferWritesOp, IdleSessionOp>;
+                 BufferWritesOp, IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp,
+                 AcknowledgeTotalsOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

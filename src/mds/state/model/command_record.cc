@@ -31,7 +31,8 @@ uint8_t commandVersionOf(const Operation& op) {
   if (isOneOf<BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp>(op) ||
       (configure != nullptr && configure->config.starts_with('\4')))
     return kCommandVersion + kLevelRelocation;
-  if (isOneOf<IdleSessionOp>(op)) return kCommandVersion + kLevelScale;
+  if (isOneOf<IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp, AcknowledgeTotalsOp>(op))
+    return kCommandVersion + kLevelScale;
   if (isOneOf<BufferWritesOp>(op)) return kCommandVersion + kLevelWriteBehind;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
   if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>(op))
@@ -196,6 +197,16 @@ void fields(auto& codec, T& op) {
     codec(op.actions, op.isRestricted);
   else if constexpr (OneOf<T, UnchargeOp>)
     codec(op.inodes, op.next);
+  else if constexpr (OneOf<T, PassTotalsOp>)
+    codec(op.directories);
+  else if constexpr (OneOf<T, ReceiveTotalsOp>)
+    codec(op.sender, op.shares, op.first, op.end);
+  else if constexpr (OneOf<T, AcknowledgeTotalsOp>)
+    codec(op.shares);
+  else if constexpr (OneOf<T, TotalsShare>)
+    codec(op.id, op.totals);
+  else if constexpr (OneOf<T, DirectoryTotals>)
+    for (const auto counter : kTotalsCounters) codec(op.*counter);
   else if constexpr (OneOf<T, TreeAction>)
     codec(op.kind, op.directory, op.name, op.source, op.inode, op.mtime, op.holders),
         codec.require(op.kind <= TreeAction::kUnseal);
@@ -220,7 +231,7 @@ void fields(auto& codec, T& op) {
   else if constexpr (OneOf<T, DirectoryStripe>)
     codec(op.first, op.mdt);
   else
-    static_assert(OneOf<T, TrimChangelogOp>, "an operation without its fields");
+    static_assert(OneOf<T, TrimChangelogOp, CountTotalsOp>, "an operation without its fields");
 }
 
 std::string encodeCommand(const Command& command) {

@@ -40,6 +40,13 @@ std::optional<InodeRecord> findInode(const View& view, InodeId inode) {
   return decodeInode(inode, *bytes);
 }
 
+std::optional<InodeRecord> findIntactInode(const View& view, InodeId inode) {
+  std::optional<InodeRecord> record;
+  if (const auto bytes = view.get(inodeKey(inode)))
+    (void)kj::runCatchingExceptions([&] { record = decodeInode(inode, *bytes); });
+  return record;
+}
+
 Result<InodeRecord> loadInode(const View& view, InodeId inode) {
   auto record = findInode(view, inode);
   if (!record) return Errno(ESTALE);

@@ -15,6 +15,8 @@
 namespace trainfs::mds {
 
 std::optional<InodeRecord> findInode(const View& view, InodeId inode);
+// Also nothing for a corrupt record, which must not fail a command that does not need it.
+std::optional<InodeRecord> findIntactInode(const View& view, InodeId inode);
 Result<InodeRecord> loadInode(const View& view, InodeId inode);  // ESTALE: no such inode
 // ESTALE, ENOTDIR; kNameIsElsewhere: of another MDT's directory there is nothing here.
 Result<InodeRecord> loadDirectory(const View& view, InodeId inode);

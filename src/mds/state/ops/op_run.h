@@ -68,6 +68,10 @@ Result<Outcome> run(const KeepReplacedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ReleaseReplacedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const TreeOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const UnchargeOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const CountTotalsOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const PassTotalsOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const ReceiveTotalsOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const AcknowledgeTotalsOp& op, const Command& command, Txn& txn);
 // A SetAttrOp with kAddMarks or kRemoveMarks.
 Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& txn);
 

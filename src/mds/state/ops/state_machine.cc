@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "mds/state/accounting/quota.h"
+#include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/inode_numbers.h"
@@ -31,7 +32,9 @@ std::optional<Outcome> replay(const Command& command, const View& view) {
 }
 
 Outcome execute(const Command& command, Txn& txn) {
-  auto result = runAny(command, txn);
+  TotalsTxn counting(txn);
+  auto result = runAny(command, counting);
+  counting.commit();
   return result ? *result : Outcome{.error = result.error().code()};
 }
 

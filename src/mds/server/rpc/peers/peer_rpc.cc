@@ -11,8 +11,8 @@ namespace {
 
 class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
  public:
-  PeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant)
-      : LeaderRpc(std::move(leader)), mdts_(mdts), participant_(participant) {}
+  PeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant, TotalsPeer& totals)
+      : LeaderRpc(std::move(leader)), mdts_(mdts), participant_(participant), totals_(totals) {}
 
   kj::Promise<void> seeName(SeeNameContext context) override {
     auto params = context.getParams();
@@ -124,15 +124,39 @@ class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
     return kj::READY_NOW;
   }
 
+  kj::Promise<void> receiveTotals(ReceiveTotalsContext context) override {
+    auto command = decodeCommand(text(context.getParams().getCommand()));
+    auto* op = std::get_if<ReceiveTotalsOp>(&command.op);
+    KJ_REQUIRE(op != nullptr && op->shares.size() <= kTotalsPerCommandMax,
+               "the command is not a page of directory totals");
+    const auto receipt = co_await totals_.receiveTotals(std::move(*op));
+    auto results = context.getResults();
+    results.setError(receipt.errnoOrZero());
+    if (!receipt) co_return;
+    results.setComplete(receipt->isComplete);
+    results.setDigest(receipt->digest);
+  }
+
+  kj::Promise<void> totalsStatus(TotalsStatusContext context) override {
+    const auto status = co_await totals_.totalsStatus(context.getParams().getVerifies());
+    auto results = context.getResults();
+    results.setCounted(status.isCounted);
+    results.setBalance(status.balance);
+    auto awaited = results.initAwaited(status.awaited.size());
+    for (size_t i = 0; i < status.awaited.size(); ++i) awaited.set(i, status.awaited[i].value);
+  }
+
  private:
   MdtTable& mdts_;
   Participant& participant_;
+  TotalsPeer& totals_;
 };
 
 }  // namespace
 
-rpc::MdtPeer::Client makePeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant) {
-  return kj::heap<PeerRpc>(std::move(leader), mdts, participant);
+rpc::MdtPeer::Client makePeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant,
+                                 TotalsPeer& totals) {
+  return kj::heap<PeerRpc>(std::move(leader), mdts, participant, totals);
 }
 
 }  // namespace trainfs::mds

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/namespace.h"
@@ -14,6 +15,7 @@ namespace trainfs::mds {
 void setFeatureLevels(Txn& txn, const FeatureLevels& levels) {
   txn.put(kFormatVersionKey, encodeNumber(formatVersionAt(levels.floor)));
   if (levels.level != 0) txn.put(kFeatureLevelKey, encodeNumber(levels.level));
+  if (levels.level >= kLevelScale && !TotalsCursor(txn).exists()) restartTotals(txn);
 }
 
 Result<Outcome> run(const RaiseLevelOp& op, const Command& /*command*/, Txn& txn) {

@@ -9,6 +9,7 @@
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/access_time_records.h"
+#include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
@@ -35,6 +36,7 @@ class Mender {
     if (isPromised()) return;
     if (op_.key.starts_with('I')) return mendInode(inodeOfKey(op_.key));
     if (op_.key.starts_with('Q')) return mendUsage();
+    if (op_.key == kTotalsPrefix) return mendTotals();
     auto found = txn_.get(op_.key);
     if (!found) return;
     std::string value(*found);  // a change takes the store's away
@@ -247,6 +249,10 @@ class Mender {
     if (orphan && record->attributes.links == 0 && !lives)
       releaseHold(txn_, session, inode, command_.now);
     mendInode(inode);
+  }
+
+  void mendTotals() {
+    if (featureLevels(txn_).level >= kLevelScale) restartTotals(txn_);
   }
 
   void mendUsage() {
