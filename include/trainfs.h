@@ -170,6 +170,21 @@ struct trainfs_block {
 int trainfs_locate(trainfs_volume* volume, const char* path, uint64_t offset,
                    struct trainfs_block* blocks, size_t count);
 
+/* ---- Directory totals ---- */
+
+/* A file with several names counts once, in the directory of its primary name. */
+struct trainfs_totals {
+  uint64_t files, directories; /* `files` are all other types; `directories` include the top one */
+  uint64_t apparent_bytes, allocated_bytes;
+  uint64_t regular_bytes;    /* the sizes of the regular files alone */
+  uint64_t replicated_bytes; /* each of these times its number of copies */
+  uint64_t further_names;    /* hard links other than primary names */
+  uint32_t settled;          /* 1: no change of the tree is missing */
+};
+/* Of a directory and all below it, without a walk. EPERM: the caller is neither its owner nor root.
+ * EOPNOTSUPP: the feature level is below 12. EAGAIN: the servers are still counting. */
+int trainfs_get_totals(trainfs_volume* volume, const char* path, struct trainfs_totals* result);
+
 /* ---- Batches of reads ---- */
 
 #define TRAINFS_BATCH_MAX 1048576

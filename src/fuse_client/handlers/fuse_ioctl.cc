@@ -151,6 +151,10 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
     return stepThroughTree(req, in);
   if (command == kRevokeWriteGrants && inBytes == sizeof(uint32_t))
     return revokeWriteGrants(req, in);
+  if (command == kGetTotals && inBytes == sizeof(TotalsCall) && outBytes == inBytes)
+    return getDirectoryTotals(req, node, in);
+  if (command == kIsCountedHere && inBytes == sizeof(uint64_t) && outBytes == inBytes)
+    return checkCountedHere(req, node, in);
   controlMount(req, node, command, in, inBytes, outBytes);
 }
 

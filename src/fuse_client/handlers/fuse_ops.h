@@ -31,6 +31,9 @@ void controlClone(fuse_req_t req, unsigned command, fuse_file_info* file, const 
 // kOfferDirectory and kTreeStep.
 void offerDirectory(fuse_req_t req, fuse_ino_t node);
 void stepThroughTree(fuse_req_t req, const void* in);
+// kGetTotals and kIsCountedHere.
+void getDirectoryTotals(fuse_req_t req, fuse_ino_t node, const void* in);
+void checkCountedHere(fuse_req_t req, fuse_ino_t node, const void* in);
 // kRevokeWriteGrants.
 void revokeWriteGrants(fuse_req_t req, const void* in);
 // For kAllowChangesXattr. Returns an errno, or 0.

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "protocol/restart_control.h"
+#include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::client {
 
@@ -28,6 +29,7 @@ RequestClass classOfWrite(const fuse_write_in& write) {
 // Programs probe every file that they open, for example with TCGETS.
 RequestClass classOfIoctl(const fuse_ioctl_in& call) {
   if (call.cmd == kRestartClient) return RequestClass::kRestart;
+  if (call.cmd == kGetTotals || call.cmd == kIsCountedHere) return RequestClass::kRepeatable;
   return call.in_size == 0 ? RequestClass::kRepeatable : RequestClass::kMutation;
 }
 

@@ -7,6 +7,7 @@
 #include <array>
 #include <climits>
 
+#include "client/ops/totals_ops.h"
 #include "library/api/handles.h"
 #include "library/ops/attributes.h"
 #include "library/ops/placement.h"
@@ -32,6 +33,23 @@ Task<Done> truncateByPath(Call& call, const Found& found, uint64_t sizeBytes) {
   if (!S_ISREG(mode)) co_return Errno(S_ISDIR(mode) ? EISDIR : EINVAL);
   if (const auto allowed = co_await call.may(found, kMayWrite); !allowed) co_return allowed;
   co_return co_await changeSize(call, found, sizeBytes);
+}
+
+Task<Done> exportTotals(Call& call, const Found& found, trainfs_totals* result) {
+  if (!S_ISDIR(found.attributes.mode)) co_return Errno(ENOTDIR);
+  if (const auto allowed = co_await call.may(found, kMayRead); !allowed) co_return allowed;
+  const auto report = co_await call.start<TotalsReport>(client::ops::getTotals, found.id(), true);
+  if (!report) co_return report.error();
+  const auto& totals = report->totals;
+  *result = {.files = totals.files,
+             .directories = totals.directories,
+             .apparent_bytes = totals.apparentBytes,
+             .allocated_bytes = totals.allocatedBytes,
+             .regular_bytes = totals.regularBytes,
+             .replicated_bytes = totals.replicatedBytes,
+             .further_names = totals.furtherNames,
+             .settled = report->isSettled() ? 1U : 0U};
+  co_return Done{};
 }
 
 }  // namespace
@@ -134,4 +152,9 @@ int trainfs_locate(trainfs_volume* volume, const char* path, uint64_t offset,
           locate(call.client(), found, offset, {blocks, std::min<size_t>(count, INT_MAX)}));
     }));
   });
+}
+
+int trainfs_get_totals(trainfs_volume* volume, const char* path, struct trainfs_totals* result) {
+  if (result == nullptr) return -EFAULT;
+  return changeSubject({volume, nullptr, path}, exportTotals, result);
 }
