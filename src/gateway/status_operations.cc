@@ -138,6 +138,18 @@ void summarize(const UserVolume& volume, const std::string& path, const FileStat
   });
 }
 
+// A walk counts every name of a file, and the totals only one, so hard links need the walk.
+Summary summaryOf(const UserVolume& volume, const std::string& path) {
+  const FileStatus status = volume.stat(path);
+  trainfs_totals totals{};
+  if (S_ISDIR(status.mode) && trainfs_get_totals(volume.get(), path.c_str(), &totals) == 0 &&
+      totals.settled != 0 && totals.further_names == 0)
+    return {totals.directories, totals.files, totals.regular_bytes, totals.replicated_bytes};
+  Summary summary;
+  summarize(volume, path, status, summary);
+  return summary;
+}
+
 struct ReportedBlock {
   uint64_t begin = 0, end = 0;
   struct Node {
@@ -259,9 +271,7 @@ void listStatusBatch(const Context& context) {
 }
 
 void getQuotaUsage(const Context& context) {
-  const std::string& path = context.request.path();
-  Summary summary;
-  summarize(context.volume, path, context.volume.stat(path), summary);
+  const Summary summary = summaryOf(context.volume, context.request.path());
   const json fields = {{"fileAndDirectoryCount", summary.directories + summary.files},
                        {"quota", -1},
                        {"spaceConsumed", summary.consumedBytes},
@@ -270,9 +280,7 @@ void getQuotaUsage(const Context& context) {
 }
 
 void getContentSummary(const Context& context) {
-  const std::string& path = context.request.path();
-  Summary summary;
-  summarize(context.volume, path, context.volume.stat(path), summary);
+  const Summary summary = summaryOf(context.volume, context.request.path());
   const json fields = {{"directoryCount", summary.directories},  {"fileCount", summary.files},
                        {"length", summary.lengthBytes},          {"quota", -1},
                        {"spaceConsumed", summary.consumedBytes}, {"spaceQuota", -1}};
