@@ -19,6 +19,7 @@ man_pages = [
   'tfs-data_version.1',
   'tfs-df.1',
   'tfs-doctor.1',
+  'tfs-du.1',
   'tfs-features.1',
   'tfs-fid2path.1',
   'tfs-find.1',

@@ -57,6 +57,26 @@ def new_times_are_right(run):
                     raise Failure(f"a time of the new file {path} is off by {found - began:.0f} s")
 
 
+def totals_equal_a_walk(run):
+    """The allocated space of a file is certain only once its writers have closed it."""
+
+    def usage(*options):
+        listed = json.loads(execute("tfs", "du", "--json", "-d", 3, *options, run.dir / FRESH_MOUNT))
+        return {entry["path"]: entry for entry in listed}
+
+    def problem():
+        totals, walked = usage(), usage("--walk")
+        for path, entry in totals.items():
+            keys = ["files", "directories", "apparent_bytes", "further_names"]
+            if entry["settled"]:
+                keys.append("allocated_bytes")
+            if entry["source"] != "totals" or any(entry[key] != walked.get(path, {}).get(key) for key in keys):
+                return f"tfs du gives {entry}, but a walk gives {walked.get(path)}"
+        return None
+
+    wait_until_none(problem)
+
+
 def copies_are_equal(run):
     """The OSSs destroy objects in the background. fsck counts the copies."""
     wait_until_none(lambda: "\n".join(replicas.differences(run.cluster.dir, copies=None)))
@@ -100,6 +120,7 @@ ALL = (
     snapshots_and_clones_equal_the_model,
     restored_backups_equal_the_model,
     new_times_are_right,
+    totals_equal_a_walk,
     copies_are_equal,
     fsck_is_clean,
     no_object_leaks,

@@ -33,7 +33,7 @@ const CommandGroup kGroups[] = {
      {&kFind, &kLocate, &kPath2fid, &kFid2path, &kDataVersion, &kGetname}},
     {"Datasets and caches", {&kPack, &kUnpack, &kIndex, &kWarmup, &kLadvise, &kCache}},
     {"Snapshots and backups", {&kClone, &kSnapshot, &kRemove, &kBackup, &kRecover}},
-    {"Space, quotas and limits", {&kDf, &kQuota, &kSetquota, &kProject, &kQos}},
+    {"Space, quotas and limits", {&kDf, &kDu, &kQuota, &kSetquota, &kProject, &kQos}},
     {"Health and performance",
      {&kHealth, &kDoctor, &kCheck, &kTop, &kProfile, &kStats, &kFeatures}},
     {"Servers and configuration",
