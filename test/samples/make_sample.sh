@@ -143,6 +143,7 @@ if requests(top, "create") != creates:
     sys.exit("the tree was not queued; run this script again")
 PYTHON
 }
+has_settled_totals() { "$tfs" du --json "$mnt/tree" | grep -Eq '"settled": ?true'; }
 has_same_checkpoint() { cmp -s "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"; }
 provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
 
@@ -164,6 +165,8 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 [ -n "$upgraded" ] || share
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
+# Reading the files has filled the table of access times.
+[ -n "$upgraded" ] || until_true 60 has_settled_totals
 if [ "$ending" = crashed ]; then
   [ -n "$upgraded" ] || log_tree_steps
   # The client dies with a file that it is writing and one that it has unlinked.

@@ -25,7 +25,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
-  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level11}-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level12}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)
@@ -43,6 +43,7 @@ name=${1##*/}
 level=0
 [[ ! $name =~ ^level([0-9]+)- ]] || level=${BASH_REMATCH[1]}
 
+has_totals() { "$tfs" du --json "$mnt/tree" | grep -Eq '"source": ?"totals"'; } # tfs fsck checks their values.
 has_its_contents() {
   python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >found
   diff "$cluster/tree" found || fail "$name: the tree differs"
@@ -61,6 +62,7 @@ has_its_contents() {
     expect target readlink "$mnt/held/queued/link"
     expect 751 stat -c %a "$mnt/held/queued"
   fi
+  [ "$level" -lt 12 ] || until_true 60 has_totals
   expect "write-behind=$((level >= 11))" "$tfs" get_param write-behind "$mnt"
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
@@ -94,7 +96,7 @@ has_its_contents
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "11/11 11/11"
+until_true 60 levels_are "12/12 12/12"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

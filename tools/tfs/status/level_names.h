@@ -19,7 +19,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "the recovery of file times from a wrong clock",
                                               "protected snapshots, and faster work on trees",
                                               "backups that follow the changelog",
-                                              "write-behind"};
+                                              "write-behind",
+                                              "directory totals, and support for large clusters"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }
