@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "load/base/simulation.h"
 #include "load/light_session.h"
-#include "load/simulation.h"
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::load {

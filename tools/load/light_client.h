@@ -11,11 +11,11 @@
 #include <unordered_map>
 #include <vector>
 
+#include "load/base/simulation.h"
 #include "load/bulk_client.h"
 #include "load/light_session.h"
 #include "load/metadata_cache.h"
-#include "load/mock_oss.h"
-#include "load/simulation.h"
+#include "load/storage/mock_oss.h"
 
 namespace trainfs::load {
 

@@ -15,9 +15,9 @@
 
 #include "client/mds/mds_client.h"
 #include "client/mds/mds_session.h"
-#include "load/dialer.h"
+#include "load/base/dialer.h"
+#include "load/base/simulation.h"
 #include "load/metadata_cache.h"
-#include "load/simulation.h"
 
 namespace trainfs::load {
 

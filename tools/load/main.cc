@@ -15,8 +15,8 @@
 
 #include "auth/key_file.h"
 #include "base/descriptor_limit.h"
+#include "load/base/simulation.h"
 #include "load/scenarios.h"
-#include "load/simulation.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::load {

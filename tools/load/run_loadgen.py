@@ -145,7 +145,7 @@ def build_what_is_missing(with_servers: bool) -> None:
         if subprocess.run(command, env=environment, stdout=sys.stderr, check=False).returncode != 0:
             raise LoadError(f"cannot build {', '.join(missing)} in {OWN_BUILD}")
     # tools/build does not build the generator by default.
-    inputs = [*ROOT.glob("tools/load/*.cc"), *ROOT.glob("tools/load/*.h"), *OWN_BUILD.glob("src/client/*.a")]
+    inputs = [*ROOT.glob("tools/load/**/*.cc"), *ROOT.glob("tools/load/**/*.h"), *OWN_BUILD.glob("src/client/*.a")]
     if any(path.stat().st_mtime > (OWN_BUILD / GENERATOR).stat().st_mtime for path in inputs):
         print(f"loadgen: {GENERATOR} is out of date; run TARGETS={GENERATOR} tools/build", file=sys.stderr)
 

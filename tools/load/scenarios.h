@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
+#include "load/base/simulation.h"
 #include "load/light_client.h"
-#include "load/mock_oss.h"
-#include "load/simulation.h"
+#include "load/storage/mock_oss.h"
 #include "load/workloads.h"
 
 namespace trainfs::load {

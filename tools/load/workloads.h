@@ -9,8 +9,8 @@
 #include <optional>
 #include <string>
 
+#include "load/base/simulation.h"
 #include "load/light_client.h"
-#include "load/simulation.h"
 
 namespace trainfs::load {
 

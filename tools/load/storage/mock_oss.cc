@@ -1,4 +1,4 @@
-#include "load/mock_oss.h"
+#include "load/storage/mock_oss.h"
 
 #include <capnp/rpc-twoparty.h>
 #include <kj/debug.h>

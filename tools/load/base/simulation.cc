@@ -1,4 +1,4 @@
-#include "load/simulation.h"
+#include "load/base/simulation.h"
 
 #include <kj/async-unix.h>
 #include <spdlog/fmt/fmt.h>

@@ -12,8 +12,8 @@
 #include <unordered_set>
 #include <vector>
 
-#include "load/dialer.h"
-#include "load/simulation.h"
+#include "load/base/dialer.h"
+#include "load/base/simulation.h"
 #include "mds.capnp.h"
 #include "trainfs/types.h"
 

@@ -1,4 +1,4 @@
-#include "load/dialer.h"
+#include "load/base/dialer.h"
 
 #include <kj/async-unix.h>
 #include <kj/debug.h>

@@ -15,7 +15,7 @@
 #include "auth/keyring.h"
 #include "client/base/statistics.h"
 #include "client/mds/mds_call.h"
-#include "load/node_timer.h"
+#include "load/base/node_timer.h"
 #include "mds/base/condition.h"
 #include "trainfs/base/host_port.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "auth/keyring.h"
-#include "load/simulation.h"
+#include "load/base/simulation.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/socket_address.h"
 
