@@ -1,6 +1,5 @@
 #include "load/light_client.h"
 
-#include <spdlog/fmt/fmt.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -8,6 +7,7 @@
 #include <utility>
 
 #include "client/base/realtime.h"
+#include "client/oss/replica_table.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
 
@@ -21,24 +21,41 @@ constexpr uint32_t kListedNames = 4096;
 constexpr uint32_t kLookupsBeforePrefetch = 4;
 constexpr uint32_t kLookupsAfterRefusal = 1024;
 constexpr uint32_t kPrefetchedEntriesMax = 1024;
+constexpr std::chrono::seconds kAccessTimesInterval{5};  // as in src/client/client.cc
 
 }  // namespace
 
-LightClient::LightClient(Simulation& simulation, MockStorage& storage, uint32_t rank)
+LightClient::LightClient(Simulation& simulation, MockStorage& storage, uint32_t rank,
+                         const Role& role)
     : simulation_(simulation),
       storage_(storage),
       rank_(rank),
-      session_(simulation, fmt::format("node{:05}:/mnt/trainfs", rank)),
-      bulk_(simulation, session_) {}
+      session_(simulation, role),
+      bulk_(simulation, session_),
+      activity_(simulation, session_) {}
 
 kj::Promise<void> LightClient::mount() {
   co_await session_.start();
+  activity_.start();
   co_await attributes(kRootInode);
 }
 
+kj::Promise<void> LightClient::restart(client::RecordFile& records) {
+  activity_.stop();
+  bulk_.disconnect();
+  dropCaches();
+  co_await session_.restart(records);
+  activity_.start();
+}
+
 kj::Promise<void> LightClient::unmount() {
+  activity_.stop();
   bulk_.disconnect();
   return session_.end();
+}
+
+void LightClient::dropCaches() {
+  session_.dropCache();
 }
 
 // ---- path resolution ----
@@ -100,6 +117,8 @@ kj::Promise<LightClient::Place> LightClient::findParent(std::string path) {
 // ---- namespace ----
 
 kj::Promise<std::optional<FileInfo>> LightClient::stat(std::string path) {
+  const auto start = Clock::now();
+  KJ_DEFER(activity_.countMetadata(start));
   Place place = co_await findParent(std::move(path));
   co_return co_await lookup(std::move(place));
 }
@@ -160,6 +179,7 @@ kj::Promise<void> LightClient::rename(std::string from, std::string to) {
 kj::Promise<FileInfo> LightClient::openForReading(std::string path) {
   auto file = co_await stat(std::move(path));
   if (!file) failJob("open: the file is missing");
+  ++simulation_.results.filesOpened;
   auto& state = session_.opens()[file->inode];
   ++state.handles;
   // Under a delegation the MDS learns of the open only from the reply to a recall.
@@ -186,14 +206,17 @@ kj::Promise<FileInfo> LightClient::create(std::string path, std::string layout) 
 }
 
 kj::Promise<void> LightClient::read(FileInfo file, FileRange range) {
+  const auto start = Clock::now();
   const auto plan = striping::split(file.inode, *file.layout, range);
   if (range.endBytes() > file.sizeBytes || !plan.holes.empty())
     failJob("read: the file has less data than was written");
   for (const auto& extent : plan.extents) co_await transfer(BulkOp::kRead, extent);
+  activity_.countData(file, /*isWrite=*/false, range.lengthBytes, start);
   noteAccess(file.inode);
 }
 
 kj::Promise<void> LightClient::writeAndSync(FileInfo file, uint64_t sizeBytes) {
+  const auto start = Clock::now();
   auto plan = striping::split(file.inode, *file.layout, {0, sizeBytes});
   while (plan.firstUninstantiated) {
     auto node = co_await session_.instantiate(file.inode, *plan.firstUninstantiated);
@@ -212,16 +235,41 @@ kj::Promise<void> LightClient::writeAndSync(FileInfo file, uint64_t sizeBytes) {
   session_.opens().at(file.inode).unreported = std::move(report);
   for (const auto& extent : plan.extents) co_await transfer(BulkOp::kSync, extent);
   co_await session_.report(file.inode);
+  activity_.countData(file, /*isWrite=*/true, sizeBytes, start);
+}
+
+// A change goes to the head, and a read to any member. Nothing: the map has no such OST.
+std::optional<MockStorage::Request> LightClient::route(BulkOp op, const ObjectExtent& extent,
+                                                       uint32_t attempt) {
+  MockStorage::Request request{.op = op,
+                               .extent = extent,
+                               .ost = extent.chain.value,
+                               .session = session_.id(),
+                               .sessionEpoch = session_.epoch()};
+  if (isReplicated(extent.chain)) {
+    const auto* chain = session_.routes().find(extent.chain);
+    if (chain == nullptr || chain->serving == 0) return std::nullopt;
+    request.ost = chain->osts.at(op == BulkOp::kRead ? (rank_ + attempt) % chain->serving : 0);
+    request.chainEpoch = chain->epoch;
+  }
+  if (!session_.isActive(request.ost)) return std::nullopt;
+  return request;
 }
 
 kj::Promise<void> LightClient::transfer(BulkOp op, ObjectExtent extent) {
-  const uint32_t ost = extent.chain.value;
-  if (ost >= simulation_.settings.mockOsts) co_return co_await bulk_.transfer(op, extent);
-  if (!session_.isActive(ost)) co_await session_.untilOstIs(ost, true);
-  MockOss& oss = storage_.ossOf(ost);
-  co_await oss.admit(ost, session_.id(), session_.epoch());
-  if (op == BulkOp::kWrite) oss.write(extent);
-  if (!oss.has(extent)) failJob("an object is missing or too short");
+  if (!isReplicated(extent.chain) && extent.chain.value >= simulation_.settings.mockOsts)
+    co_return co_await bulk_.transfer(op, extent);
+  const auto start = Clock::now();
+  for (uint32_t attempt = 0;; ++attempt) {
+    const auto request = route(op, extent, attempt);
+    if (request && co_await storage_.serve(*request)) {
+      if (op != BulkOp::kSync)
+        activity_.countOstRequest(request->ost, op == BulkOp::kWrite, extent.lengthBytes, start);
+      co_return;
+    }
+    co_await simulation_.nodeTimer.afterDelay(client::retryDelay(attempt).count() *
+                                              kj::MILLISECONDS);
+  }
 }
 
 kj::Promise<void> LightClient::close(FileInfo file) {
@@ -238,8 +286,14 @@ kj::Promise<void> LightClient::close(FileInfo file) {
 void LightClient::noteAccess(InodeId inode) {
   auto* cached = cachedInode(inode);
   if (cached == nullptr || accessed_.size() == kAccessedMax) return;
-  if (std::exchange(cached->atimeIsDue, false))
-    accessed_.push_back({inode, client::realtime(), cached->settings});
+  if (!std::exchange(cached->atimeIsDue, false)) return;
+  if (accessed_.empty()) firstAccessedAt_ = Clock::now();
+  accessed_.push_back({inode, client::realtime(), cached->settings});
+}
+
+bool LightClient::areAccessTimesDue() const {
+  return accessed_.size() == kAccessedMax ||
+         (!accessed_.empty() && Clock::now() - firstAccessedAt_ >= kAccessTimesInterval);
 }
 
 kj::Promise<void> LightClient::reportAccessTimes() {

@@ -11,20 +11,24 @@
 #include <unordered_map>
 #include <vector>
 
+#include "load/activity_reporter.h"
 #include "load/base/simulation.h"
 #include "load/bulk_client.h"
 #include "load/light_session.h"
 #include "load/metadata_cache.h"
-#include "load/storage/mock_oss.h"
+#include "load/storage/mock_storage.h"
 
 namespace trainfs::load {
 
 class LightClient {
  public:
-  LightClient(Simulation& simulation, MockStorage& storage, uint32_t rank);
+  LightClient(Simulation& simulation, MockStorage& storage, uint32_t rank, const Role& role);
 
   kj::Promise<void> mount();
+  // See LightSession::restart().
+  kj::Promise<void> restart(client::RecordFile& records);
   kj::Promise<void> unmount();
+  void dropCaches();
 
   // Nothing: ENOENT.
   kj::Promise<std::optional<FileInfo>> stat(std::string path);
@@ -40,12 +44,14 @@ class LightClient {
   // Writes a new file from its start, and calls fsync.
   kj::Promise<void> writeAndSync(FileInfo file, uint64_t sizeBytes);
   kj::Promise<void> close(FileInfo file);
-  // The real client does this every few seconds.
+  // The real client reports them every few seconds.
+  bool areAccessTimesDue() const;
   kj::Promise<void> reportAccessTimes();
 
   uint32_t rank() const { return rank_; }
   LightSession& session() { return session_; }
   BulkClient& bulk() { return bulk_; }
+  ActivityReporter& activity() { return activity_; }
 
  private:
   struct Place {
@@ -66,6 +72,8 @@ class LightClient {
   kj::Promise<FileInfo> attributes(InodeId inode);
   kj::Promise<void> prefetch(InodeId directory);
   kj::Promise<void> transfer(BulkOp op, ObjectExtent extent);
+  std::optional<MockStorage::Request> route(BulkOp op, const ObjectExtent& extent,
+                                            uint32_t attempt);
   FileInfo* cachedInode(InodeId inode);
   void noteAccess(InodeId inode);
 
@@ -74,8 +82,10 @@ class LightClient {
   const uint32_t rank_;
   LightSession session_;
   BulkClient bulk_;
+  ActivityReporter activity_;
   std::unordered_map<InodeId, Prefetch> prefetches_;
   std::vector<Accessed> accessed_;  // at most kAccessedMax
+  Clock::time_point firstAccessedAt_;
 };
 
 }  // namespace trainfs::load

@@ -1,12 +1,16 @@
 #include "load/light_session.h"
 
+#include <spdlog/fmt/fmt.h>
+
 #include <algorithm>
 #include <utility>
 #include <variant>
 
+#include "activity/wire.h"
 #include "client/mds/mds_mutation.h"
 #include "client/mds/mds_question.h"
 #include "client/mds/mds_wire.h"
+#include "client/records/records.h"
 
 namespace trainfs::load {
 
@@ -15,34 +19,47 @@ namespace {
 using client::MdsCallKind;
 using SessionRpc = rpc::Session::Client;
 
-// A callback of the client library, and the promise that it fulfills.
-template <typename T>
-std::pair<client::Answer<T>, kj::Promise<Result<T>>> promiseAnswer() {
-  auto [promise, fulfiller] = kj::newPromiseAndFulfiller<Result<T>>();
-  auto shared = std::make_shared<decltype(fulfiller)>(kj::mv(fulfiller));
-  return {[shared](Result<T> result) { (*shared)->fulfill(std::move(result)); }, kj::mv(promise)};
-}
-
 }  // namespace
 
-LightSession::LightSession(Simulation& simulation, const std::string& clientName)
+LightSession::LightSession(Simulation& simulation, const Role& role)
     : simulation_(simulation),
-      dialer_(simulation, simulation.settings.clientKeyring),
+      dialer_(simulation, simulation.settings.clientKeyring, role.node),
       options_{.servers = simulation.settings.servers,
                .fsname = simulation.settings.fsname,
-               .clientName = clientName,
-               .statistics = &simulation.statistics} {}
+               .clientName = role.name,
+               .statistics = &simulation.statistics,
+               .node = fmt::format("node{:05}", role.node),
+               .keyring = simulation.settings.clientKeyring} {}
 
-kj::Promise<void> LightSession::start() {
-  client::MdsEvents& events = *this;
+void LightSession::connect() {
   auto onAttempt = [this](const std::optional<client::NoSession>& failure) {
     if (failure) simulation_.results.mountFailure = failure->reasons;
   };
-  auto connect = [this](std::vector<SocketAddress> to) { return dialer_.connectToMds(to.front()); };
-  session_ = kj::heap<client::MdsSession>(0, options_.servers, options_, events, simulation_.inbox,
-                                          simulation_.io.provider->getNetwork(),
-                                          simulation_.nodeTimer, onAttempt, connect);
-  while (id_ == SessionId{}) co_await changed_.wait();
+  auto dial = [this](std::vector<SocketAddress> to) { return dialer_.connectToMds(to.front()); };
+  session_ = kj::heap<client::MdsSession>(0, options_.servers, options_, events(),
+                                          simulation_.inbox, simulation_.io.provider->getNetwork(),
+                                          simulation_.nodeTimer, onAttempt, dial);
+}
+
+kj::Promise<void> LightSession::start() {
+  connect();
+  while (openings_ == 0) co_await changed_.wait();
+}
+
+kj::Promise<void> LightSession::restart(client::RecordFile& records) {
+  const client::MdsSessionRecord record{
+      .id = id_,
+      .epoch = epoch_,
+      .keyId = options_.keyring ? options_.keyring->credential()->key.id : 0,
+      .trustedUntilNanoseconds = std::chrono::nanoseconds(leaseEnd_.time_since_epoch()).count()};
+  session_ = nullptr;
+  dropCache();
+  activeOsts_.clear();
+  routes_ = {};
+  options_.records = &records;
+  connect();
+  session_->inherit({&records, record});
+  for (const uint64_t before = openings_; openings_ == before;) co_await changed_.wait();
 }
 
 kj::Promise<void> LightSession::end() {
@@ -52,7 +69,6 @@ kj::Promise<void> LightSession::end() {
 }
 
 kj::Promise<void> LightSession::verify() {
-  if (session_.get() == nullptr) co_return;
   const SessionId before = id_;
   auto valid = co_await ask<bool>(
       MdsCallKind::kOther, [](SessionRpc& session) { return session.renewRequest().send(); },
@@ -160,6 +176,21 @@ kj::Promise<void> LightSession::release(InodeId inode) {
   valueOrFail(released, "close");
 }
 
+kj::Promise<Result<activity::Reply>> LightSession::reportActivity(activity::Report report) {
+  auto send = [report = std::move(report)](SessionRpc& session) {
+    auto request = session.reportActivityRequest();
+    activity::encode(report, request.getReport());
+    return request.send();
+  };
+  auto [answer, promise] = promiseAnswer<activity::Reply>();
+  auto call = client::makeQuestion<activity::Reply>(
+      MdsCallKind::kOther, std::move(send),
+      [](const auto& reply) { return activity::decodeReply(reply.getReply()); }, std::move(answer));
+  call->waits = true;
+  submit(std::move(call));
+  return kj::mv(promise);
+}
+
 kj::Promise<Result<client::Outcome>> LightSession::execute(client::Operation op, bool urgent) {
   ++simulation_.results.requests;
   auto [answer, promise] = promiseAnswer<client::Outcome>();
@@ -224,12 +255,14 @@ void LightSession::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
   }
   id_ = session;
   epoch_ = epoch;
+  ++openings_;
   changed_.notify();
 }
 
 void LightSession::mapChanged(ClusterMap map) {
   ++simulation_.results.mapUpdates;
   featureLevel_ = map.featureLevel;
+  routes_.take(map.chains);
   for (auto& ost : map.osts) {
     if (ost.index >= activeOsts_.size()) activeOsts_.resize(ost.index + 1);
     activeOsts_[ost.index] = ost.active;
@@ -265,6 +298,10 @@ void LightSession::recalled(const std::vector<Recall>& recalls, Forgotten done) 
 
 void LightSession::tellWrites(InodeId) {
   simulation_.results.addError("the MDS called tellWrites, although no client caches file data");
+}
+
+void LightSession::batchDiverged(const std::vector<BatchedChange>& /*changes*/, int error) {
+  if (error != 0) simulation_.results.addError(std::string("batch: ") + std::strerror(error));
 }
 
 ReportOp LightSession::written(InodeId inode) {

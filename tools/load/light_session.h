@@ -11,23 +11,37 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "activity/records.h"
 #include "client/mds/mds_client.h"
 #include "client/mds/mds_session.h"
 #include "load/base/dialer.h"
 #include "load/base/simulation.h"
+#include "load/chain_routes.h"
 #include "load/metadata_cache.h"
 
 namespace trainfs::load {
 
+// What a simulated client stands for.
+struct Role {
+  std::string name;
+  uint32_t node = 0;       // from Simulation::newNode(); several clients may share one
+  bool isLibrary = false;  // a process that uses the library, and not a mount
+};
+
 class LightSession final : private client::MdsEvents {
  public:
-  LightSession(Simulation& simulation, const std::string& clientName);
+  LightSession(Simulation& simulation, const Role& role);
   ~LightSession() noexcept override = default;
 
   kj::Promise<void> start();
+  // As the client process that follows a crashed one: resumes the session with empty caches.
+  // `records` must be those of a successor.
+  kj::Promise<void> restart(client::RecordFile& records);
   kj::Promise<void> end();
+  bool isOpen() const { return session_.get() != nullptr; }
   // Renews the session now. If it has ended, that counts as an eviction.
   kj::Promise<void> verify();
 
@@ -40,6 +54,10 @@ class LightSession final : private client::MdsEvents {
                                                uint32_t entriesMax, Listed listed);
   kj::Promise<Result<client::Outcome>> execute(client::Operation op, bool urgent = false);
   kj::Promise<void> release(InodeId inode);
+  kj::Promise<Result<activity::Reply>> reportActivity(activity::Report report);
+  // For parts of the real client that make their own calls.
+  void submit(std::unique_ptr<client::MdsCall> call) { session_->submit(std::move(call)); }
+  client::MdsEvents& events() { return *this; }
   // Reports what was written to an open file since the last report, if anything.
   kj::Promise<void> report(InodeId inode, bool urgent = false);
 
@@ -52,6 +70,7 @@ class LightSession final : private client::MdsEvents {
   std::map<InodeId, OpenState>& opens() { return opens_; }
   // Null while the lease is not valid.
   MetadataCache* cache();
+  void dropCache() { cache_.recall({}); }
 
   Dialer& dialer() { return dialer_; }
   SessionId id() const { return id_; }
@@ -59,6 +78,7 @@ class LightSession final : private client::MdsEvents {
   FeatureLevel featureLevel() const { return featureLevel_; }
   bool isActive(uint32_t ost) const { return ost < activeOsts_.size() && activeOsts_[ost]; }
   const OstAddress& realOst(uint32_t ost) const { return realOsts_.at(ost); }
+  const ChainRoutes& routes() const { return routes_; }
   // Resolves when this client's cluster map shows the OST in that state.
   kj::Promise<void> untilOstIs(uint32_t ost, bool active);
 
@@ -70,6 +90,7 @@ class LightSession final : private client::MdsEvents {
   void cacheOutcome(const client::Operation& op, const Result<client::Outcome>& outcome,
                     MetadataCache::Tick askedAt);
   void countEviction(SessionId session);
+  void connect();
 
   void sessionOpened(SessionId session, uint32_t epoch, bool fresh,
                      std::vector<InodeId> removed) override;
@@ -80,6 +101,7 @@ class LightSession final : private client::MdsEvents {
   void writeBack(InodeId, std::function<void()> done) override { done(); }
   void trusted(uint16_t, client::BootClock::time_point until) override { leaseEnd_ = until; }
   void lapsed(uint16_t) override { cache_.recall({}); }
+  void batchDiverged(const std::vector<BatchedChange>& changes, int error) override;
   std::vector<client::OpenFile> openFiles(uint16_t mdt) override;
   std::vector<client::OpenFile> openAmong(const std::vector<InodeId>& inodes) override;
   std::vector<FileLock> heldLocks(uint16_t) override { return {}; }
@@ -92,13 +114,23 @@ class LightSession final : private client::MdsEvents {
   SessionId id_;
   SessionId lastEvicted_;
   uint32_t epoch_ = 0;
+  uint64_t openings_ = 0;  // how often a session was opened or resumed
   client::BootClock::time_point leaseEnd_;
   FeatureLevel featureLevel_ = 0;
   std::vector<bool> activeOsts_;
+  ChainRoutes routes_;
   std::map<uint32_t, OstAddress> realOsts_;  // the addresses of mock OSTs are not needed
   Condition changed_;                        // the session or the map
   kj::Own<client::MdsSession> session_;
 };
+
+// A callback of the client library, and the promise that it fulfills.
+template <typename T>
+std::pair<client::Answer<T>, kj::Promise<Result<T>>> promiseAnswer() {
+  auto [promise, fulfiller] = kj::newPromiseAndFulfiller<Result<T>>();
+  auto shared = std::make_shared<decltype(fulfiller)>(kj::mv(fulfiller));
+  return {[shared](Result<T> result) { (*shared)->fulfill(std::move(result)); }, kj::mv(promise)};
+}
 
 // The value, or failJob() with the name of the system call and the error.
 template <typename T>

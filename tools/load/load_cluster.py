@@ -20,6 +20,9 @@ SERVER_PROGRAMS = {
     "mkfs": "tools/mkfs.trainfs",
     "tfs": "tools/tfs/tfs",
 }
+MANAGER = "src/manager/trainfs-manager"
+# What the deployed shape has. --without takes these words.
+PROPERTIES = ("copies", "keys", "activity", "manager")
 KEY_FILES = {"admin": f"{FSNAME}.admin.key", "server": f"{FSNAME}.server.key", "client": f"{FSNAME}.key"}
 START_SECONDS = 60
 # How long the simulated nodes may take to report their own timeout.
@@ -32,23 +35,46 @@ class LoadError(Exception):
     """A failure that ends the run, with a message for the user."""
 
 
+def supported_properties(build: Path) -> frozenset[str]:
+    """The servers of an older release lack some. The simulated clients notice if an MDS takes no activity reports."""
+
+    def help_of(name: str, *arguments: str) -> str:
+        command = [str(build / SERVER_PROGRAMS[name]), *arguments, "--help"]
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+
+    has = {
+        "copies": "copies=" in help_of("tfs", "set_param"),
+        "keys": "--auth" in help_of("mkfs"),
+        "activity": True,
+        "manager": (build / MANAGER).exists(),
+    }
+    return frozenset(name for name in PROPERTIES if has[name])
+
+
 class Process:
-    """A child that logs to a file. The kernel kills it if loadgen dies."""
+    """A child that logs to a file. The kernel kills it if loadgen dies. Its counters continue after a restart."""
 
     def __init__(self, command: list[str], log: Path, piped: bool = False) -> None:
+        self.command = command
         self.log = log
         self.peak_bytes = 0
-        self.killed = False
         self.address = ""
-        self.leads = False
         self.elections = 0
         self.evictions = 0
+        self._piped = piped
         self._scanned_bytes = 0
-        with log.open("wb") as output:
+        self._earlier_cpu_seconds = 0.0
+        self._earlier_written_bytes = 0
+        self._spawn()
+
+    def _spawn(self) -> None:
+        self.killed = False
+        self.leads = False
+        with self.log.open("ab") as output:
             self.child = subprocess.Popen(
-                command,
-                stdin=subprocess.PIPE if piped else subprocess.DEVNULL,
-                stdout=subprocess.PIPE if piped else output,
+                self.command,
+                stdin=subprocess.PIPE if self._piped else subprocess.DEVNULL,
+                stdout=subprocess.PIPE if self._piped else output,
                 stderr=output,
                 bufsize=0,
                 start_new_session=True,
@@ -59,9 +85,30 @@ class Process:
         LIBC.clock_getcpuclockid(self.pid, ctypes.byref(clock))
         self._cpu_clock = clock.value
 
+    def kill(self) -> None:
+        """Returns when the process has exited."""
+        self.killed = True
+        os.kill(self.pid, signal.SIGKILL)
+        os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOWAIT)
+
+    def restart(self) -> None:
+        self.kill()
+        self.scan_log()
+        self._earlier_cpu_seconds = self.cpu_seconds()
+        self._earlier_written_bytes = self.written_bytes()
+        self.child.wait()
+        self._spawn()
+
     def cpu_seconds(self) -> float:
-        """User and system time of all threads. It can be read after the exit too, because only stop() reaps."""
-        return time.clock_gettime(self._cpu_clock)
+        """User and system time of all threads. It can be read after the exit too, until the process is reaped."""
+        return self._earlier_cpu_seconds + time.clock_gettime(self._cpu_clock)
+
+    def written_bytes(self) -> int:
+        """What the process has caused to be written to a disk. Writes to a tmpfs do not count."""
+        with contextlib.suppress(OSError):  # Only root can read this after the exit.
+            if found := re.search(r"^write_bytes: (\d+)", Path(f"/proc/{self.pid}/io").read_text(), re.MULTILINE):
+                return self._earlier_written_bytes + int(found[1])
+        return self._earlier_written_bytes
 
     def has_exited(self) -> bool:
         return os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
@@ -108,9 +155,10 @@ class StepResult:
 class Cluster:
     """Servers get no options but their addresses and keys. Call stop() in any case."""
 
-    def __init__(self, build: Path, directory: Path, auth: bool) -> None:
+    def __init__(self, build: Path, directory: Path, shape: frozenset[str]) -> None:
         self.build = build
-        self.auth = auth
+        self.shape = shape
+        self.auth = "keys" in shape
         self.directory = directory
         # An address of its own, so that no other program's server can take over the port of a killed leader.
         pid = os.getpid()
@@ -118,6 +166,7 @@ class Cluster:
         self.processes: list[Process] = []
         self.replicas: list[Process] = []
         self.oss: Process | None = None
+        self.manager: Process | None = None
 
     def stop(self) -> None:
         for process in reversed(self.processes):
@@ -180,11 +229,23 @@ class Cluster:
             self.replicas.append(self.start(f"mds{index}", command))
         self.wait_until(lambda: all(self.addresses()), "the metadata servers to start")
         first, *others = self.addresses()
-        # The simulated OSSs have no chains. Releases before replication lack the parameter.
-        if "copies=" in self.run("tfs", "set_param", "--help"):
+        for replica in self.replicas:  # A restart keeps the port.
+            replica.command[1] = f"--listen={replica.address}"
+        if "copies" in supported_properties(self.build) - self.shape:
             self.run("tfs", *self.key_options("admin"), "set_param", "copies=1", f"{first}:/{FSNAME}")
         for address in others:
             self.run("tfs", *self.key_options("admin"), "mds", "add", address, f"{first}:/{FSNAME}")
+
+    def start_manager(self) -> None:
+        options = [f"--source={','.join(self.addresses())}:/{FSNAME}", f"--web-listen={self.host}:0"]
+        self.manager = self.start("manager", [str(self.build / MANAGER), *options, *self.key_options("admin")])
+
+    def servers(self) -> list[Process]:
+        return [*self.replicas, *filter(None, [self.manager, self.oss])]
+
+    def store_bytes(self) -> int:
+        """Of the largest replica's store."""
+        return max((path.stat().st_blocks * 512 for path in self.directory.glob("mdt-*/**/data.mdb")), default=0)
 
     def start_oss(self, first_index: int) -> None:
         mgs = f"--mgsnode={','.join(self.addresses())}"

@@ -2,12 +2,17 @@
 
 from collections.abc import Sequence
 
+from load_cluster import PROPERTIES
 from load_scenarios import Result, Run
 
 MIB = 1 << 20
+# Only without all properties of the deployed shape.
 CHECKPOINT_CPU_SECONDS_MAX = 4
 CPU_RATIO_MAX = 15
 MDS_BYTES_MAX = 2048 * MIB
+SENT_BYTES_PER_FILE_MAX = 2000
+IDLE_SESSIONS_CORE_SHARE_MAX = 0.02
+WITH_ELECTION = ("failover", "server-start")
 
 # Heading, key, divisor and decimals.
 COLUMNS = [
@@ -37,10 +42,22 @@ def notes(result: Result) -> list[str]:
             f"the generator was the bottleneck ({share:.0%} of a CPU, messages waited up to "
             f"{values['generator_lag_ms']:.0f} ms), so the latencies are upper bounds"
         )
-    if (unexpected := values.get("elections", 0) - (result.scenario == "failover")) > 0:
+    if (unexpected := values.get("elections", 0) - (result.scenario in WITH_ELECTION)) > 0:
         lines.append(f"{unexpected} unexpected leader elections")
-    if values.get("oss_reconnects") and result.scenario != "failover":
+    if values.get("oss_reconnects") and result.scenario not in WITH_ELECTION:
         lines.append(f"mock OSSs lost their connection to the MDS {values['oss_reconnects']} times")
+    if "sent_bytes_per_file" in values:
+        lines.append(
+            f"{values['files_opened']} files opened; for each, the leader sent {values['sent_bytes_per_file']:.0f} "
+            f"bytes and wrote {values['written_bytes_per_file']:.0f} bytes to disk"
+        )
+    if "sessions_core_share" in values:
+        lines.append(
+            f"the sessions take {values['sessions_core_share']:.2%} of a core, besides "
+            f"{values['baseline_core_share']:.2%} for the OSTs and the manager"
+        )
+    if result.scenario in ("rack-loss", "server-start") and "registrations" in values:
+        lines.append(f"{values['registrations']} registrations of OSTs, {values['resyncs']} resyncs of chains")
     if values.get("bytes_verified"):
         lines.append(
             f"{values['bytes_verified'] / MIB:.0f} MiB verified; the OSS used {values['oss_cpu_seconds']:.2f} s "
@@ -74,7 +91,8 @@ def table(run: Run) -> str:
         rows.append([result.scenario, *cells])
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     plan = run.plan
-    lines = [f"{plan.clients} clients, {plan.osts} OSTs, {plan.replicas} MDS{', with keys' if plan.auth else ''}"]
+    shape = ", ".join(name for name in PROPERTIES if name in plan.shape)
+    lines = [f"{plan.clients} clients, {plan.osts} OSTs, {plan.replicas} MDS{f', with {shape}' if shape else ''}"]
     for name, *cells in rows:
         lines.append("  ".join([name.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]))
     lines += [note for result in run.results for note in notes(result)]
@@ -88,7 +106,10 @@ def as_json(run: Run) -> dict[str, object]:
         "clients": run.plan.clients,
         "osts": run.plan.osts,
         "mds": run.plan.replicas,
-        "auth": run.plan.auth,
+        "auth": "keys" in run.plan.shape,
+        "shape": sorted(run.plan.shape),
+        "racks": run.plan.racks,
+        "epoch_files": run.plan.epoch_files,
         "scenarios": {result.scenario: {**result.values, "messages": result.messages} for result in run.results},
         "not_run": run.not_run(),
     }
@@ -104,10 +125,11 @@ def failures(run: Run) -> list[str]:
 
 
 def cpu_ratios(small: Run, large: Run) -> dict[str, float]:
+    base = {result.scenario: result.values.get("leader_cpu_seconds") for result in small.results}
     return {
-        low.scenario: high.values["leader_cpu_seconds"] / low.values["leader_cpu_seconds"]
-        for low, high in zip(small.results, large.results, strict=False)
-        if low.values.get("leader_cpu_seconds") and "leader_cpu_seconds" in high.values
+        result.scenario: result.values["leader_cpu_seconds"] / seconds
+        for result in large.results
+        if (seconds := base.get(result.scenario)) and "leader_cpu_seconds" in result.values
     }
 
 
@@ -118,9 +140,16 @@ def missed_targets(small: Run, large: Run) -> list[str]:
         if ratio > CPU_RATIO_MAX
     ]
     for result in large.results:
-        cpu, memory = result.values.get("leader_cpu_seconds", 0), result.values.get("mds_peak_bytes", 0)
-        if result.scenario == "checkpoint" and cpu >= CHECKPOINT_CPU_SECONDS_MAX:
+        values = result.values
+        cpu = values.get("leader_cpu_seconds", 0)
+        # The pages of the store are a cache, which the kernel can take back.
+        memory = values.get("mds_peak_bytes", 0) - values.get("mds_store_bytes", 0)
+        if result.scenario == "checkpoint" and not large.plan.shape and cpu >= CHECKPOINT_CPU_SECONDS_MAX:
             missed.append(f"checkpoint: {cpu:.2f} s of MDS CPU; the limit is {CHECKPOINT_CPU_SECONDS_MAX} s")
         if memory >= MDS_BYTES_MAX:
             missed.append(f"{result.scenario}: the MDS used {memory // MIB} MiB; the limit is {MDS_BYTES_MAX // MIB}")
+        if (sent := values.get("sent_bytes_per_file", 0)) >= SENT_BYTES_PER_FILE_MAX:
+            missed.append(f"epoch: the MDS sent {sent:.0f} bytes per file; the limit is {SENT_BYTES_PER_FILE_MAX}")
+        if (share := values.get("sessions_core_share", 0)) >= IDLE_SESSIONS_CORE_SHARE_MAX:
+            missed.append(f"library-idle: {share:.2%} of a core; the limit is {IDLE_SESSIONS_CORE_SHARE_MAX:.0%}")
     return missed

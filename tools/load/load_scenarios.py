@@ -4,7 +4,7 @@ import shutil
 import sys
 import tempfile
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from load_cluster import FSNAME, REAL_OSTS, Cluster, Process, StepResult
@@ -17,10 +17,22 @@ SCENARIOS: dict[str, tuple[list[str], list[str]]] = {
     "checkpoint": ([], ["verify-checkpoint"]),
     "poll": ([], []),
     "ost-flap": ([], []),
+    "rack-loss": (["write-dataset"], ["verify-checkpoint"]),
     "failover": (["write-dataset"], ["verify-checkpoint"]),
+    "server-start": (["write-dataset", "stop-servers"], []),
+    "client-restart": (["write-dataset"], []),
+    "epoch": (["create-epoch"], []),
     "oss-read": (["write-to-oss"], []),
     "unmount": ([], []),
+    "library-idle": (["unmount", "baseline", "open-libraries", "become-idle"], ["use-libraries"]),
 }
+# These steps only wait, while the nodes go on in the background.
+WAITING_STEPS = ("idle", "baseline", "become-idle", "library-idle")
+# A library session counts as idle after this time, or after the time of the measurement if that is shorter.
+BECOME_IDLE_SECONDS = 15
+# The steps of the epoch get one more second for so many files.
+EPOCH_FILES_PER_SECOND_MIN = 1000
+FAILURE_KEYS = ("errors", "evictions", "timed_out")
 OSS_READERS_MAX = 1000
 # The generator counts as the bottleneck above this share of one CPU, or when a message waits this long for it.
 BUSY_SHARE = 0.8
@@ -33,15 +45,18 @@ class Plan:
     generator: Path
     parent_directory: Path
     keep: bool
-    auth: bool
+    shape: frozenset[str]  # of PROPERTIES
     clients: int
     osts: int
+    racks: int
     replicas: int
     scenarios: list[str]
     classes: int
     files: int
     reads: int
-    idle_seconds: float
+    epoch_files: int
+    idle_seconds: int
+    library_idle_seconds: int
     timeout_seconds: int
 
 
@@ -58,7 +73,8 @@ class Run:
     results: list[Result] = field(default_factory=list)
 
     def not_run(self) -> list[str]:
-        return self.plan.scenarios[len(self.results) :]
+        done = {result.scenario for result in self.results}
+        return [scenario for scenario in self.plan.scenarios if scenario not in done]
 
 
 class Runner:
@@ -66,54 +82,89 @@ class Runner:
         self.plan = plan
         self.cluster = cluster
         cluster.start_replicas(plan.replicas)
-        numbers = (plan.clients, plan.osts, REAL_OSTS, plan.classes, plan.files, plan.reads)
-        keys = [cluster.key(role) if plan.auth else "" for role in ("client", "server")]
-        command = [str(plan.generator), FSNAME, *map(str, numbers), *keys, *cluster.addresses()]
+        if "manager" in plan.shape:
+            cluster.start_manager()
+        settings = {
+            "fsname": FSNAME,
+            "servers": ",".join(cluster.addresses()),
+            "clients": plan.clients,
+            "osts": plan.osts,
+            "real-osts": REAL_OSTS,
+            "racks": plan.racks,
+            "classes": plan.classes,
+            "files": plan.files,
+            "reads": plan.reads,
+            "epoch-files": plan.epoch_files,
+            "copies": int("copies" in plan.shape),
+            "activity": int("activity" in plan.shape),
+            "client-key": cluster.key("client") if cluster.auth else "",
+            "server-key": cluster.key("server") if cluster.auth else "",
+        }
+        command = [str(plan.generator), *(f"{name}={value}" for name, value in settings.items())]
         self.nodes = cluster.start("generator", command, piped=True)
 
     def step(self, name: str, argument: int = 0) -> StepResult:
-        return self.cluster.step(self.nodes, name, self.plan.timeout_seconds, argument)
+        plan = self.plan
+        timeout = plan.timeout_seconds
+        if name in WAITING_STEPS:
+            seconds = plan.idle_seconds if name == "idle" else plan.library_idle_seconds
+            if name == "become-idle":
+                seconds = min(seconds, BECOME_IDLE_SECONDS)
+            return self.cluster.step(self.nodes, "idle", timeout + seconds, seconds * 1000)
+        if name in ("create-epoch", "epoch"):
+            timeout += plan.epoch_files // EPOCH_FILES_PER_SECOND_MIN
+        if name == "stop-servers":
+            for server in self.cluster.servers():
+                server.kill()
+        return self.cluster.step(self.nodes, name, timeout, argument)
 
     def run(self, scenario: str) -> Result:
         before, after = SCENARIOS[scenario]
         if scenario == "oss-read":
             self.cluster.start_oss(self.plan.osts)
         evictions = self.logged_evictions()
-        steps: list[StepResult] = []
-        values: dict[str, float] = {}
+        steps: dict[str, StepResult] = {}
         for name in [*before, scenario, *after, "verify-clients"]:
-            steps.append(self.measure(name) if name == scenario else self.step(name))
-            if name == scenario:
-                values = dict(steps[-1].values)
-            if steps[-1].values["timed_out"]:
+            steps[name] = self.measure(name) if name in (scenario, "baseline") else self.step(name)
+            if steps[name].values["timed_out"]:
                 break
-        for key in ("errors", "evictions", "timed_out"):
-            values[key] = sum(step.values[key] for step in steps)
+        values = dict(steps[scenario].values) if scenario in steps else {}
+        if values:
+            values |= derived_values(scenario, steps)
+        # The last activity reports follow the measured step.
+        for key in (*FAILURE_KEYS, "activity_reports"):
+            values[key] = sum(step.values[key] for step in steps.values())
         # A client learns of its eviction only from an MDS that still replies.
         values["evictions"] = max(values["evictions"], self.logged_evictions() - evictions)
-        return Result(scenario, values, [message for step in steps for message in step.messages])
+        return Result(scenario, values, [message for step in steps.values() for message in step.messages])
 
     def logged_evictions(self) -> int:
         return sum(replica.evictions for replica in self.cluster.replicas)
 
-    def argument(self, scenario: str, leader: Process) -> int:
-        return {
-            "idle": round(self.plan.idle_seconds * 1000),
-            "failover": leader.pid,
-            "oss-read": min(self.plan.clients, OSS_READERS_MAX),
-        }.get(scenario, 0)
+    def restart_killed(self) -> None:
+        for server in self.cluster.servers():
+            if server.killed:
+                server.restart()
 
-    def measure(self, scenario: str) -> StepResult:
+    def run_measured(self, name: str, leader: Process | None) -> StepResult:
+        if name == "server-start":
+            self.restart_killed()
+        if name == "failover" and leader:
+            leader.killed = True
+            return self.step(name, leader.pid)
+        return self.step(name, min(self.plan.clients, OSS_READERS_MAX) if name == "oss-read" else 0)
+
+    def measure(self, name: str) -> StepResult:
         cluster = self.cluster
-        leader = cluster.leader()
+        leader = None if name == "server-start" else cluster.leader()
         elections_before = {replica: replica.elections for replica in cluster.replicas}
         for process in cluster.processes:
             process.reset_peak()
         cluster.observe()
-        leader.killed = scenario == "failover"
+        written_before = {replica: replica.written_bytes() for replica in cluster.replicas}
         cpu_before = {process: process.cpu_seconds() for process in cluster.processes}
         start = time.monotonic()
-        result = self.step(scenario, self.argument(scenario, leader))
+        result = self.run_measured(name, leader)
         seconds = time.monotonic() - start
         cpu = {process: process.cpu_seconds() - used for process, used in cpu_before.items()}
 
@@ -126,27 +177,48 @@ class Runner:
             "elections": sum(elections.values()),
             "leader_cpu_seconds": sum(cpu[replica] for replica in leaders),
             "follower_cpu_seconds": max((cpu[replica] for replica in followers), default=0),
+            "leader_written_bytes": sum(max(0, each.written_bytes() - written_before[each]) for each in leaders),
             "mds_peak_bytes": max(replica.peak_bytes for replica in cluster.replicas),
+            "mds_store_bytes": cluster.store_bytes(),
+            "manager_cpu_seconds": cpu[cluster.manager] if cluster.manager else 0,
             "oss_cpu_seconds": cpu[cluster.oss] if cluster.oss else 0,
             "oss_peak_bytes": cluster.oss.peak_bytes if cluster.oss else 0,
             "generator_cpu_seconds": cpu[self.nodes],
             "generator_peak_bytes": self.nodes.peak_bytes,
             "generator_bound": int(busy),
         }
+        self.restart_killed()
         return result
 
 
-def execute(plan: Plan) -> Run:
+def derived_values(scenario: str, steps: dict[str, StepResult]) -> dict[str, float]:
+    values = steps[scenario].values
+    if scenario == "epoch" and values["files_opened"]:
+        return {
+            "sent_bytes_per_file": values["mds_sent_bytes"] / values["files_opened"],
+            "written_bytes_per_file": values["leader_written_bytes"] / values["files_opened"],
+        }
+    if scenario == "library-idle":
+        baseline = steps["baseline"].values
+        without = baseline["leader_cpu_seconds"] / baseline["seconds"]
+        return {
+            "baseline_core_share": without,
+            "sessions_core_share": values["leader_cpu_seconds"] / values["seconds"] - without,
+        }
+    return {}
+
+
+def run_on_one_cluster(plan: Plan) -> list[Result]:
     """Stops at the first scenario that times out, because the state of the clients is then unknown."""
-    run = Run(plan)
+    results = []
     directory = Path(tempfile.mkdtemp(prefix="trainfs-loadgen-", dir=plan.parent_directory))
-    cluster = Cluster(plan.build, directory, plan.auth)
+    cluster = Cluster(plan.build, directory, plan.shape)
     try:
         runner = Runner(plan, cluster)
         for scenario in plan.scenarios:
             print(f"loadgen: {plan.clients} clients: {scenario}", file=sys.stderr, flush=True)
-            run.results.append(runner.run(scenario))
-            if run.results[-1].values["timed_out"]:
+            results.append(runner.run(scenario))
+            if results[-1].values["timed_out"]:
                 break
     finally:
         cluster.stop()
@@ -154,4 +226,21 @@ def execute(plan: Plan) -> Run:
             print(f"loadgen: the logs and targets are in {directory}", file=sys.stderr)
         else:
             shutil.rmtree(directory)
-    return run
+    return results
+
+
+def execute(plan: Plan) -> Run:
+    """A real OST cannot share chains with simulated ones, so oss-read gets a cluster with one copy."""
+    if "copies" not in plan.shape or "oss-read" not in plan.scenarios:
+        return Run(plan, run_on_one_cluster(plan))
+    results = run_on_one_cluster(replace(plan, scenarios=[name for name in plan.scenarios if name != "oss-read"]))
+    if not results[-1].values["timed_out"]:
+        mount, *reads = run_on_one_cluster(
+            replace(plan, shape=plan.shape - {"copies"}, scenarios=["mount", "oss-read"])
+        )
+        result = reads[0] if reads else Result("oss-read", dict.fromkeys(FAILURE_KEYS, 0), [])
+        for key in FAILURE_KEYS:
+            result.values[key] += mount.values[key]
+        result.messages += mount.messages
+        results.append(result)
+    return Run(plan, sorted(results, key=lambda result: plan.scenarios.index(result.scenario)))

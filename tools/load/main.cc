@@ -7,6 +7,7 @@
 
 #include <cstdio>
 #include <exception>
+#include <map>
 #include <memory>
 #include <sstream>
 #include <stdexcept>
@@ -29,23 +30,36 @@ std::shared_ptr<auth::Keyring> keyringFor(const std::string& keyFile) {
   return std::make_shared<auth::Keyring>(auth::loadKeyFile(keyFile));
 }
 
+// The arguments are NAME=VALUE.
 Settings parseSettings(const std::vector<std::string>& arguments) {
-  constexpr size_t kFirstServer = 9;
-  if (arguments.size() <= kFirstServer)
-    throw std::invalid_argument("this program is started by tools/loadgen; see its --help");
-  auto number = [&](size_t at) { return static_cast<uint32_t>(std::stoul(arguments[at])); };
-  Settings settings{.fsname = arguments[0],
-                    .clients = number(1),
-                    .mockOsts = number(2),
-                    .realOsts = number(3),
-                    .classes = number(4),
-                    .filesPerClass = number(5),
-                    .readsPerClient = number(6),
-                    .clientKeyring = keyringFor(arguments[7]),
-                    .serverKeyring = keyringFor(arguments[8])};
-  for (size_t at = kFirstServer; at < arguments.size(); ++at)
-    if (!parseHostPort(arguments[at], kDefaultMdsPort, settings.servers.emplace_back()))
-      throw std::invalid_argument("malformed address: " + arguments[at]);
+  std::map<std::string, std::string> values;
+  for (const auto& argument : arguments)
+    if (const size_t equals = argument.find('='); equals != std::string::npos)
+      values.emplace(argument.substr(0, equals), argument.substr(equals + 1));
+  auto text = [&](const char* name) {
+    const auto found = values.find(name);
+    if (found == values.end())
+      throw std::invalid_argument("this program is started by tools/loadgen; see its --help");
+    return found->second;
+  };
+  auto number = [&](const char* name) { return static_cast<uint32_t>(std::stoul(text(name))); };
+  Settings settings{.fsname = text("fsname"),
+                    .clients = number("clients"),
+                    .mockOsts = number("osts"),
+                    .realOsts = number("real-osts"),
+                    .racks = number("racks"),
+                    .classes = number("classes"),
+                    .filesPerClass = number("files"),
+                    .readsPerClient = number("reads"),
+                    .epochFiles = number("epoch-files"),
+                    .hasCopies = number("copies") != 0,
+                    .reportsActivity = number("activity") != 0,
+                    .clientKeyring = keyringFor(text("client-key")),
+                    .serverKeyring = keyringFor(text("server-key"))};
+  std::istringstream servers(text("servers"));
+  for (std::string address; std::getline(servers, address, ',');)
+    if (!parseHostPort(address, kDefaultMdsPort, settings.servers.emplace_back()))
+      throw std::invalid_argument("malformed address: " + address);
   return settings;
 }
 

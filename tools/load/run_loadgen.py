@@ -1,16 +1,22 @@
 """Runs thousands of simulated clients and OSTs against real servers, and reports what the servers spend.
 
-The servers start on a loopback address with default settings, and are removed afterwards. The scenarios:
+The servers start on a loopback address, and are removed afterwards. The cluster has the shape that sites deploy:
+three MDSs, three copies, keys, activity reports and a manager. The scenarios:
 
-  mount       all clients mount at once; this always runs
-  idle        clients and OSTs only renew their leases
-  dataset     all list a dataset and read their share of it, twice
-  checkpoint  all write a shard into one directory: mkdir -p, create, write, fsync, rename
-  poll        all poll for a file that then appears
-  ost-flap    an OST goes down and comes back, twice
-  failover    the leader is killed while all write a shard, read and poll, and an OST is down
-  oss-read    up to 1,000 clients read from one real OSS with 8 OSTs, and verify the data
-  unmount     all unmount at once
+  mount           all clients mount at once; this always runs
+  idle            clients and OSTs only renew their leases
+  dataset         all list a dataset and read their share of it, twice
+  checkpoint      all write a shard into one directory: mkdir -p, create, write, fsync, rename
+  poll            all poll for a file that then appears
+  ost-flap        an OST goes down and comes back, twice
+  rack-loss       a rack loses power, all read and write a shard, and the rack returns
+  failover        the leader is killed while all write a shard, read and poll, and an OST is down
+  server-start    all servers are killed and start at once, while the clients keep running
+  client-restart  the client processes of all mounts restart at once
+  epoch           each client opens its share of a large, shuffled dataset
+  oss-read        up to 1,000 clients read from one real OSS with 8 OSTs, and verify the data
+  unmount         all unmount at once
+  library-idle    as many library sessions as clients, 40 on each node, read a file and stay idle
 
 docs/operators/sizing.md explains the results. The exit status is 0 if there was no error and no eviction and --check
 met its targets, 1 otherwise, and 2 for wrong usage.
@@ -23,11 +29,11 @@ import resource
 import signal
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 
 import load_report
-from load_cluster import SERVER_PROGRAMS, LoadError
+from load_cluster import MANAGER, PROPERTIES, SERVER_PROGRAMS, LoadError, supported_properties
 from load_scenarios import SCENARIOS, Plan, execute
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -38,6 +44,7 @@ CHECK_REPEATS = 3
 DEFAULT_CLIENTS = 400
 DEFAULT_OSTS = 1000
 DATASET_FILES_MAX = 10_000_000
+EPOCH_FILES_PER_CLIENT = 250
 
 
 def between(least: int, most: int) -> Callable[[str], int]:
@@ -49,12 +56,15 @@ def between(least: int, most: int) -> Callable[[str], int]:
     return parse
 
 
-def scenario_list(text: str) -> list[str]:
-    names = list(SCENARIOS) if text == "all" else text.split(",")
-    for name in names:
-        if name not in SCENARIOS:
-            raise argparse.ArgumentTypeError(f"unknown scenario '{name}'; choose from all, {', '.join(SCENARIOS)}")
-    return names
+def list_of(kind: str, known: Collection[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        names = list(known) if text == "all" else text.split(",")
+        for name in names:
+            if name not in known:
+                raise argparse.ArgumentTypeError(f"unknown {kind} '{name}'; choose from all, {', '.join(known)}")
+        return names
+
+    return parse
 
 
 def make_parser() -> argparse.ArgumentParser:
@@ -64,20 +74,26 @@ def make_parser() -> argparse.ArgumentParser:
         suffix = "" if default is None else f" (default: {default})"
         parser.add_argument(name, type=between(least, most), default=default, metavar="N", help=text + suffix)
 
+    def names(name: str, kind: str, known: Collection[str], text: str) -> None:
+        parser.add_argument(name, type=list_of(kind, known), action="extend", metavar="NAME,...", help=text)
+
     number("--clients", 1, 60000, None, f"simulated clients (default: {DEFAULT_CLIENTS})")
     number("--osts", 1, 60000, None, f"simulated OSTs, 8 on each OSS (default: {DEFAULT_OSTS})")
-    parser.add_argument(
-        "--scenario", type=scenario_list, action="extend", metavar="NAME,...", help="what to run (default: all)"
-    )
-    number("--mds", 1, 7, None, "replicas of the MDT (default: 3 with failover, else 1)")
+    number("--racks", 1, 100, 10, "racks over which the simulated OSSs are spread")
+    names("--scenario", "scenario", SCENARIOS, "what to run (default: all)")
+    names("--without", "property", PROPERTIES, f"what the cluster does not have: {', '.join(PROPERTIES)} or all")
+    number("--mds", 1, 7, 3, "replicas of the MDT")
     number("--classes", 1, 100_000, 4, "directories of the dataset")
     number("--files", 1, 1_000_000, 80, "files in each directory")
-    number("--reads", 1, 1_000_000, 16, "files that each client reads in an epoch")
+    number("--reads", 1, 1_000_000, 16, "files that each client reads in a pass over that dataset")
+    epoch = f"files of the epoch scenario (default: {EPOCH_FILES_PER_CLIENT} for each client)"
+    number("--epoch-files", 1, DATASET_FILES_MAX, None, epoch)
     number("--idle", 0, 600, 5, "seconds of the idle scenario")
-    number("--timeout", 1, 86400, 120, "seconds after which a step fails and the run ends")
+    number("--library-idle", 0, 600, 15, "seconds for which library-idle measures, without and with the sessions")
+    number("--timeout", 1, 86400, 120, "seconds after which a step fails and the run ends; the epoch gets more")
     repeat = f"runs; each scenario shows the one with the median CPU (default: 1, or {CHECK_REPEATS} with --check)"
     number("--repeat", 1, 99, None, repeat)
-    parser.add_argument("--auth", action="store_true", help="require keys: every connection has a TLS handshake")
+    parser.add_argument("--auth", action="store_true", help="require keys; the default if the servers have them")
     parser.add_argument("--build", type=Path, metavar="DIR", help="take the servers from this build directory")
     parser.add_argument("--dir", type=Path, default="/var/tmp", help="where to put the targets (default: /var/tmp)")
     parser.add_argument("--keep", action="store_true", help="do not remove the targets and logs")
@@ -85,9 +101,11 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--check",
         action="store_true",
-        help="run 400 and 4,000 clients with 1,000 OSTs, and require that the leader spends\n"
-        "under 4 s of CPU on the checkpoint and at most 15 times as much on each\n"
-        "scenario as with 400 clients, and that every MDS stays under 2 GiB",
+        help="run 400 and 4,000 clients with 1,000 OSTs. With 4,000, require that the leader\n"
+        "spends at most 15 times the CPU on each scenario, sends under 2 kB per file of\n"
+        "the epoch, and spends under 2%% of a core on idle library sessions, and that\n"
+        "every MDS stays under 2 GiB besides its store. With --without all, the\n"
+        "checkpoint must also take under 4 s of CPU",
     )
     return parser
 
@@ -96,11 +114,12 @@ def make_plans(parser: argparse.ArgumentParser, args: argparse.Namespace) -> lis
     if args.check and (args.clients or args.osts):
         parser.error("--check sets the numbers of clients and OSTs; omit --clients and --osts")
     scenarios = [name for name in SCENARIOS if name == "mount" or name in (args.scenario or SCENARIOS)]
-    replicas = args.mds or (3 if "failover" in scenarios else 1)
+    replicas = args.mds
+    shape = frozenset(PROPERTIES) - frozenset(args.without or ())
+    if args.auth and "keys" not in shape:
+        parser.error("--auth contradicts --without keys")
     if "failover" in scenarios and replicas < 3:
         parser.error("the failover scenario needs --mds 3 or more; or choose other scenarios with --scenario")
-    if not args.auth and os.geteuid() != 0:
-        parser.error("without keys, servers and clients need reserved ports; run loadgen as root, or with --auth")
     if args.classes * args.files > DATASET_FILES_MAX:
         parser.error(f"--classes times --files must be at most {DATASET_FILES_MAX}")
     if args.idle >= args.timeout and "idle" in scenarios:
@@ -110,10 +129,14 @@ def make_plans(parser: argparse.ArgumentParser, args: argparse.Namespace) -> lis
     for program in SERVER_PROGRAMS.values() if args.build else ():
         if not os.access(args.build / program, os.X_OK):
             parser.error(f"--build: {args.build / program} does not exist; build it with tools/build {args.build}")
+    if args.build:
+        shape &= supported_properties(args.build) | ({"keys"} if args.auth else set())
+    if "keys" not in shape and os.geteuid() != 0:
+        parser.error("without keys, servers and clients need reserved ports; run loadgen as root, or with keys")
     sizes = CHECK_CLIENTS if args.check else (args.clients or DEFAULT_CLIENTS,)
     osts = args.osts or DEFAULT_OSTS
     # A client whose leader is slow also connects to every replica.
-    descriptors = sizes[-1] * (2 if replicas == 1 else 1 + replicas) + osts // 8 + 100
+    descriptors = sizes[-1] * (2 if replicas == 1 else 1 + replicas) + osts // 8 * (1 + replicas) + 100
     if descriptors > (limit := resource.getrlimit(resource.RLIMIT_NOFILE)[1]):
         parser.error(f"{sizes[-1]} clients need up to {descriptors} descriptors, but `ulimit -Hn` is {limit}")
     return [
@@ -122,15 +145,18 @@ def make_plans(parser: argparse.ArgumentParser, args: argparse.Namespace) -> lis
             generator=OWN_BUILD / GENERATOR,
             parent_directory=args.dir.resolve(),
             keep=args.keep,
-            auth=args.auth,
+            shape=shape,
             clients=clients,
             osts=osts,
+            racks=args.racks,
             replicas=replicas,
             scenarios=scenarios,
             classes=args.classes,
             files=args.files,
             reads=args.reads,
+            epoch_files=args.epoch_files or min(EPOCH_FILES_PER_CLIENT * clients, DATASET_FILES_MAX),
             idle_seconds=args.idle,
+            library_idle_seconds=args.library_idle,
             timeout_seconds=args.timeout,
         )
         for clients in sizes
@@ -138,7 +164,7 @@ def make_plans(parser: argparse.ArgumentParser, args: argparse.Namespace) -> lis
 
 
 def build_what_is_missing(with_servers: bool) -> None:
-    wanted = [GENERATOR, *(SERVER_PROGRAMS.values() if with_servers else ())]
+    wanted = [GENERATOR, *([*SERVER_PROGRAMS.values(), MANAGER] if with_servers else [])]
     if missing := [target for target in wanted if not (OWN_BUILD / target).exists()]:
         command = [str(ROOT / "tools/build"), str(OWN_BUILD)]
         environment = {**os.environ, "TARGETS": " ".join(missing)}

@@ -65,10 +65,8 @@ SocketAddress addressOf(const HostPort& server) {
   return *address;
 }
 
-Dialer::Dialer(Simulation& simulation, std::shared_ptr<auth::Keyring> keyring)
-    : simulation_(simulation),
-      keyring_(std::move(keyring)),
-      source_(kFirstSource + simulation.nodeCount++) {}
+Dialer::Dialer(Simulation& simulation, std::shared_ptr<auth::Keyring> keyring, uint32_t node)
+    : simulation_(simulation), keyring_(std::move(keyring)), source_(kFirstSource + node) {}
 
 kj::AutoCloseFd Dialer::startConnecting(const SocketAddress& server, bool reserved) const {
   if (!isIpv4Loopback(server))
@@ -107,9 +105,17 @@ kj::Own<kj::AsyncIoStream> Dialer::wrap(kj::AutoCloseFd socket) {
                                                        Io::ALREADY_CLOEXEC | Io::ALREADY_NONBLOCK);
 }
 
+kj::Own<kj::AsyncIoStream> Dialer::wrapMetered(kj::AutoCloseFd socket) {
+  using Io = kj::LowLevelAsyncIoProvider;
+  auto stream = simulation_.io.lowLevelProvider->wrapSocketFd(socket.get(), Io::ALREADY_NONBLOCK);
+  return stream.attach(kj::heap<TrafficMeter::Socket>(simulation_.fromMds, kj::mv(socket)));
+}
+
 kj::Promise<kj::Own<kj::AsyncIoStream>> Dialer::connectToMds(SocketAddress server) {
   auto stream = co_await auth::connectRpc(simulation_.io, keyring_, [this, server](bool withKey) {
-    return dial(server, !withKey).then([this](kj::AutoCloseFd fd) { return wrap(kj::mv(fd)); });
+    return dial(server, !withKey).then([this](kj::AutoCloseFd fd) {
+      return wrapMetered(kj::mv(fd));
+    });
   });
   if (keyring_) ++simulation_.results.handshakes;
   co_return kj::mv(stream);

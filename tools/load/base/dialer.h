@@ -17,8 +17,8 @@ namespace trainfs::load {
 
 class Dialer {
  public:
-  // `keyring` is null if the cluster has no keys.
-  Dialer(Simulation& simulation, std::shared_ptr<auth::Keyring> keyring);
+  // `keyring` is null if the cluster has no keys. `node` is from Simulation::newNode().
+  Dialer(Simulation& simulation, std::shared_ptr<auth::Keyring> keyring, uint32_t node);
 
   // Both throw if the server is not on an IPv4 loopback address.
   kj::Promise<kj::Own<kj::AsyncIoStream>> connectToMds(SocketAddress server);
@@ -29,6 +29,7 @@ class Dialer {
   kj::AutoCloseFd startConnecting(const SocketAddress& server, bool reserved) const;
   kj::Promise<kj::AutoCloseFd> dial(SocketAddress server, bool reserved);
   kj::Own<kj::AsyncIoStream> wrap(kj::AutoCloseFd socket);
+  kj::Own<kj::AsyncIoStream> wrapMetered(kj::AutoCloseFd socket);
 
   Simulation& simulation_;
   std::shared_ptr<auth::Keyring> keyring_;

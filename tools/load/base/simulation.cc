@@ -40,6 +40,12 @@ std::string Results::text() {
   add("map_updates", mapUpdates);
   add("fence_calls", fenceCalls);
   add("oss_reconnects", ossReconnects);
+  add("registrations", registrations);
+  add("chain_updates", chainUpdates);
+  add("resyncs", resyncs);
+  add("activity_reports", activityReports);
+  add("files_opened", filesOpened);
+  add("mds_sent_bytes", mdsSentBytes);
   add("handshakes", handshakes);
   add("bytes_verified", bytesVerified);
   add("timed_out", timedOut ? 1 : 0);
@@ -57,22 +63,28 @@ std::string Results::text() {
 
 Simulation::Simulation(kj::AsyncIoContext& context, Settings given)
     : io(context), timer(context.provider->getTimer()), settings(std::move(given)), tasks_(*this) {
-  tasks_.add(drainInbox());
+  tasks_.add(drain(inbox, [](auto) { failJob("a session put a call into the shared inbox"); }));
   tasks_.add(measureLag());
 }
 
 Results Simulation::takeResults() {
   results.resends = statistics.mdsResent.exchange(0);
+  results.mdsSentBytes = fromMds.takeReceivedBytes();
   return std::exchange(results, {});
 }
 
-// The sessions post their replies to recalls here.
-kj::Promise<void> Simulation::drainInbox() {
-  kj::UnixEventPort::FdObserver observer(io.unixEventPort, inbox.wakeFd(),
+kj::Promise<void> Simulation::owned(kj::Promise<void> task) {
+  return task.eagerlyEvaluate([this](kj::Exception&& exception) { taskFailed(kj::mv(exception)); });
+}
+
+kj::Promise<void> Simulation::drain(client::MdsInbox& from, Submit submit) {
+  kj::UnixEventPort::FdObserver observer(io.unixEventPort, from.wakeFd(),
                                          kj::UnixEventPort::FdObserver::OBSERVE_READ);
   for (;;) {
     auto readable = observer.whenBecomesReadable();
-    for (auto& function : inbox.take().functions) function();
+    auto batch = from.take();
+    for (auto& call : batch.calls) submit(std::move(call));
+    for (auto& function : batch.functions) function();
     co_await readable;
   }
 }

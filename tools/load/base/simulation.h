@@ -7,8 +7,10 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -16,6 +18,7 @@
 #include "client/base/statistics.h"
 #include "client/mds/mds_call.h"
 #include "load/base/node_timer.h"
+#include "load/base/traffic_meter.h"
 #include "mds/base/condition.h"
 #include "trainfs/base/host_port.h"
 
@@ -30,16 +33,20 @@ struct Settings {
   uint32_t clients = 0;
   uint32_t mockOsts = 0;  // indexes from 0; the OSTs of the real OSS follow
   uint32_t realOsts = 0;
+  uint32_t racks = 1;  // of the mock OSSs
   uint32_t classes = 0;
   uint32_t filesPerClass = 0;
   uint32_t readsPerClient = 0;
+  uint32_t epochFiles = 0;
+  bool hasCopies = false;
+  bool reportsActivity = false;
   std::shared_ptr<auth::Keyring> clientKeyring, serverKeyring;  // null: the cluster has no keys
 };
 
 struct Results {
   void addError(const std::string& message, uint64_t count = 1);
   void addLatency(Clock::time_point start) { latencies.push_back(Clock::now() - start); }
-  // One "NAME VALUE" line for each result. run_loadgen.py parses them.
+  // One "NAME VALUE" line for each result. load_cluster.py parses them.
   std::string text();
 
   uint64_t errors = 0;
@@ -51,7 +58,13 @@ struct Results {
   uint64_t mapUpdates = 0;
   uint64_t fenceCalls = 0;
   uint64_t ossReconnects = 0;
-  uint64_t handshakes = 0;  // completed ones, of RPC and bulk connections
+  uint64_t registrations = 0;  // attempts of mock OSTs
+  uint64_t chainUpdates = 0;   // that mock OSTs have received
+  uint64_t resyncs = 0;        // that their heads have finished
+  uint64_t activityReports = 0;
+  uint64_t filesOpened = 0;   // for reading
+  uint64_t mdsSentBytes = 0;  // to all simulated nodes
+  uint64_t handshakes = 0;    // completed ones, of RPC and bulk connections
   uint64_t bytesVerified = 0;
   bool timedOut = false;
   std::string mountFailure;      // why a client's last attempt to mount failed; it keeps trying
@@ -71,6 +84,15 @@ class Simulation final : private kj::TaskSet::ErrorHandler {
   kj::Promise<void> pause(kj::Duration interval);
   // An exception of the task counts as an error.
   void inBackground(kj::Promise<void> task) { tasks_.add(kj::mv(task)); }
+  // The same for a task that its owner cancels by dropping the result.
+  kj::Promise<void> owned(kj::Promise<void> task);
+  // Runs the functions that arrive in `from`, and passes its calls to `submit`. Never resolves.
+  using Submit = std::function<void(std::unique_ptr<client::MdsCall>)>;
+  kj::Promise<void> drain(client::MdsInbox& from, Submit submit);
+  // The number of a further machine, see Dialer.
+  uint32_t newNode() { return nodeCount_++; }
+  // Not 0.
+  uint64_t random() { return random_() | 1; }
   // Returns the results so far, and starts new ones.
   Results takeResults();
 
@@ -78,16 +100,17 @@ class Simulation final : private kj::TaskSet::ErrorHandler {
   kj::Timer& timer;
   NodeTimer nodeTimer{timer};
   const Settings settings;
-  uint32_t nodeCount = 0;
   Results results;
   client::Statistics statistics;
-  client::MdsInbox inbox;
+  client::MdsInbox inbox;  // the sessions post their replies to recalls here
+  TrafficMeter fromMds;
 
  private:
-  kj::Promise<void> drainInbox();
   kj::Promise<void> measureLag();
   void taskFailed(kj::Exception&& exception) override;
 
+  uint32_t nodeCount_ = 0;
+  std::mt19937_64 random_{std::random_device{}()};
   Clock::time_point probeDue_;  // of the lag probe in flight
   Clock::duration lastLag_{};
   Condition inTime_;  // a probe has found no lag

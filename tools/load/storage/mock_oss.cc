@@ -5,10 +5,12 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <functional>
+#include <memory>
+#include <utility>
 
-#include "client/base/realtime.h"
 #include "protocol/hello.h"
-#include "trainfs/base/space.h"
+#include "trainfs/base/jitter.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::load {
@@ -21,35 +23,42 @@ constexpr auto kOssCallTimeout = 10 * kj::SECONDS;
 constexpr auto kOssReplicaTimeout = 2 * kj::SECONDS;
 constexpr auto kOssRetryDelay = 300 * kj::MILLISECONDS;
 
-constexpr Space kMockSpace{.totalBytes = 16'384 * kGiB,
-                           .freeBytes = 8'192 * kGiB,
-                           .availableBytes = 8'192 * kGiB,
-                           .files = 1'000'000'000,
-                           .freeFiles = 500'000'000};
-
 ObjectId objectIn(capnp::Data::Reader data) {
   KJ_REQUIRE(data.size() == kObjectIdBytes, "an object ID must be 16 bytes long", data.size());
   return decodeObjectId(data.begin());
+}
+
+void learnServerPolicy(const Settings& settings, capnp::Data::Reader policy) {
+  if (settings.serverKeyring && policy.size() != 0)
+    settings.serverKeyring->learn({policy.asChars().begin(), policy.size()});
+}
+
+uint64_t serverPolicyVersion(const Settings& settings) {
+  return settings.serverKeyring ? settings.serverKeyring->policyVersion() : 0;
 }
 
 }  // namespace
 
 class MockOss::Control final : public rpc::OssControl::Server {
  public:
-  Control(MockOss& oss, Ost& ost) : oss_(oss), ost_(ost) {}
+  Control(MockOss& oss, MockOst& ost) : oss_(oss), ost_(ost), objects_(oss.objects_) {}
 
   kj::Promise<void> destroy(DestroyContext context) override {
-    for (auto object : context.getParams().getObjects()) ost_.objects.erase(objectIn(object));
+    const auto params = context.getParams();
+    ost_.requireHead(params.getChain(), params.getEpoch());
+    for (auto object : params.getObjects()) objects_.erase(objectIn(object));
     return kj::READY_NOW;
   }
 
   kj::Promise<void> stat(StatContext context) override {
-    auto objects = context.getParams().getObjects();
+    const auto params = context.getParams();
+    ost_.requireHead(params.getChain(), params.getEpoch());
+    auto objects = params.getObjects();
     auto results = context.getResults().initResults(objects.size());
     for (uint32_t i = 0; i < objects.size(); ++i) {
-      auto found = ost_.objects.find(objectIn(objects[i]));
-      if (found == ost_.objects.end()) continue;
-      const Object& object = found->second;
+      auto found = objects_.find(objectIn(objects[i]));
+      if (found == objects_.end()) continue;
+      const MockObject& object = found->second;
       results[i].setExists(true);
       results[i].setSizeBytes(object.sizeBytes);
       results[i].setUsedBytes(roundUpToAllocation(object.sizeBytes));
@@ -60,10 +69,12 @@ class MockOss::Control final : public rpc::OssControl::Server {
   }
 
   kj::Promise<void> truncate(TruncateContext context) override {
-    auto cuts = context.getParams().getCuts();
+    const auto params = context.getParams();
+    ost_.requireHead(params.getChain(), params.getEpoch());
+    auto cuts = params.getCuts();
     for (auto cut : cuts) {
-      auto found = ost_.objects.find(objectIn(cut.getObject()));
-      if (found == ost_.objects.end()) continue;
+      auto found = objects_.find(objectIn(cut.getObject()));
+      if (found == objects_.end()) continue;
       found->second.sizeBytes = std::min(found->second.sizeBytes, cut.getSizeBytes());
     }
     context.getResults().initErrors(cuts.size());
@@ -72,80 +83,125 @@ class MockOss::Control final : public rpc::OssControl::Server {
 
   kj::Promise<void> fence(FenceContext context) override {
     ++oss_.simulation_.results.fenceCalls;
-    oss_.validSessions_.erase(context.getParams().getSession());
+    oss_.fence(context.getParams().getSession(), context.getParams().getEpoch());
     return kj::READY_NOW;
   }
 
   kj::Promise<void> fenceMany(FenceManyContext context) override {
     ++oss_.simulation_.results.fenceCalls;
     for (auto fenced : context.getParams().getSessions())
-      oss_.validSessions_.erase(fenced.getSession());
+      oss_.fence(fenced.getSession(), fenced.getEpoch());
     return kj::READY_NOW;
   }
 
+  kj::Promise<void> setGrantEra(SetGrantEraContext /*context*/) override { return kj::READY_NOW; }
+
  private:
   MockOss& oss_;
-  Ost& ost_;
+  MockOst& ost_;
+  MockObjects& objects_;
 };
 
-MockOss::MockOss(Simulation& simulation, uint32_t firstOst, uint32_t ostCount)
+// The renewals of one OST that have no reply yet.
+class MockOss::Renewals final : private kj::TaskSet::ErrorHandler {
+ public:
+  void add(kj::Promise<void> renewal) {
+    ++inFlight_;
+    tasks_.add(renewal.then([this] { --inFlight_; }));
+  }
+  bool isFull() const { return inFlight_ == kInFlightMax; }
+  // Throws the exception of the first one that fails.
+  kj::Promise<void> failure() { return kj::mv(failure_.promise); }
+
+ private:
+  static constexpr uint32_t kInFlightMax = 16;
+
+  void taskFailed(kj::Exception&& exception) override {
+    failure_.fulfiller->reject(kj::mv(exception));
+  }
+
+  uint32_t inFlight_ = 0;
+  kj::PromiseFulfillerPair<void> failure_ = kj::newPromiseAndFulfiller<void>();
+  kj::TaskSet tasks_{*this};
+};
+
+MockOss::MockOss(Simulation& simulation, MockObjects& objects, uint32_t number, uint32_t ostCount)
     : simulation_(simulation),
-      dialer_(simulation, simulation.settings.serverKeyring),
-      osts_(ostCount) {
-  for (uint32_t i = 0; i < ostCount; ++i) osts_[i].index = firstOst + i;
-  simulation_.inBackground(stayRegistered());
+      objects_(objects),
+      number_(number),
+      dialer_(simulation, simulation.settings.serverKeyring, simulation.newNode()),
+      checks_(simulation.nodeTimer, fences_, std::bind_front(&MockOss::leaseOf, this)) {
+  for (uint32_t i = 0; i < ostCount; ++i) osts_.emplace_back(simulation, (number * kOstsMax) + i);
+  simulation_.inBackground(checks_.run());
+  const auto address = addressOf({simulation.settings.servers.front().host, 0});
+  dataPort_ =
+      simulation.io.provider->getNetwork().getSockaddr(address.get(), address.bytes)->listen();
+  simulation_.inBackground(acceptProbes());
+}
+
+// The manager connects to the data port of each OSS to check its health.
+kj::Promise<void> MockOss::acceptProbes() {
+  for (;;) co_await dataPort_->accept().ignoreResult();
 }
 
 // ---- for the scenarios and the clients ----
 
+void MockOss::powerOn() {
+  offSince_.reset();
+  serverId_ = simulation_.random();
+  for (auto& ost : osts_) ost.boot();
+  running_ = simulation_.owned(stayConnected());
+}
+
+void MockOss::powerOff() {
+  offSince_ = Clock::now();
+  running_ = nullptr;
+}
+
+Clock::duration MockOss::offFor() const {
+  return offSince_ ? Clock::now() - *offSince_ : Clock::duration();
+}
+
 void MockOss::setUp(uint32_t ost, bool up) {
-  at(ost).up = up;
-  if (up)
-    wanted_.notify();
-  else
-    at(ost).lease.reset();  // the MDS notices that the capability is released
+  at(ost).isWanted = up;
+  wantedChanged_.notify();
 }
 
-kj::Promise<void> MockOss::untilRegistered(uint32_t ost) {
-  while (!at(ost).lease) co_await registered_.wait();
-}
-
-kj::Promise<void> MockOss::admit(uint32_t ost, SessionId session, uint32_t epoch) {
-  for (;;) {
-    while (!at(ost).lease) co_await registered_.wait();
-    if (validSessions_.contains(session.value)) co_return;
-    auto request = at(ost).lease->checkSessionRequest();
-    request.setSession(session.value);
-    request.setEpoch(epoch);
-    auto valid =
-        co_await request.send().then([](auto&& reply) { return std::optional(reply.getValid()); },
-                                     [](kj::Exception&&) { return std::optional<bool>(); });
-    if (!valid)
-      co_await simulation_.timer.afterDelay(kOssRetryDelay);
-    else if (*valid)
-      validSessions_.insert(session.value);
-    else
+kj::Promise<bool> MockOss::admit(uint32_t ost, SessionId session, uint32_t epoch) {
+  if (!validSessions_.contains(session.value)) {
+    auto checked = kj::newPromiseAndFulfiller<oss::Verdict>();
+    auto fulfiller = std::make_shared<decltype(checked.fulfiller)>(kj::mv(checked.fulfiller));
+    checks_.add(ost, session, epoch, simulation_.settings.clientKeyring != nullptr,
+                [fulfiller](const oss::SessionCheck& check) {
+                  (*fulfiller)->fulfill(oss::Verdict(check.verdict));
+                });
+    const oss::Verdict verdict = co_await checked.promise;
+    if (verdict == oss::Verdict::kInvalid)
       failJob("an OST refused a request because the session has ended");
+    if (verdict == oss::Verdict::kUnknown) co_return false;
+    validSessions_.insert(session.value);
   }
+  co_return at(ost).lease.has_value();
 }
 
-void MockOss::write(const ObjectExtent& extent) {
-  Object& object = at(extent.chain.value).objects[extent.object];
-  object.sizeBytes = std::max(object.sizeBytes, extent.objectOffsetBytes + extent.lengthBytes);
-  object.mtime = client::realtime();
+std::optional<rpc::OstLease::Client> MockOss::leaseOf(uint32_t ost) {
+  auto& lease = at(ost).lease;
+  if (!lease) return std::nullopt;
+  return *lease;
 }
 
-bool MockOss::has(const ObjectExtent& extent) {
-  const auto& objects = at(extent.chain.value).objects;
-  auto found = objects.find(extent.object);
-  return found != objects.end() &&
-         found->second.sizeBytes >= extent.objectOffsetBytes + extent.lengthBytes;
+void MockOss::fence(uint64_t session, uint32_t epoch) {
+  fences_.fence(SessionId{session}, epoch);
+  validSessions_.erase(session);
 }
 
-kj::Promise<size_t> MockOss::countSessions() {
-  co_await untilRegistered(osts_.front().index);
+kj::Promise<size_t> MockOss::countSessions(std::string prefix) {
+  while (!mds_ || !hasRegistered_) co_await simulation_.timer.afterDelay(kOssRetryDelay);
   auto reply = co_await mds_->statusRequest().send();
-  co_return reply.getStatus().getSessions().size();
+  size_t count = 0;
+  for (auto session : reply.getStatus().getSessions())
+    if (session.getClientName().startsWith(prefix.c_str())) ++count;
+  co_return count;
 }
 
 // ---- with the MDS ----
@@ -154,14 +210,14 @@ kj::Duration MockOss::silenceMax() const {
   return simulation_.settings.servers.size() > 1 ? kOssReplicaTimeout : kOssCallTimeout;
 }
 
-kj::Promise<void> MockOss::stayRegistered() {
+kj::Promise<void> MockOss::stayConnected() {
   for (;;) {
     for (const auto& server : simulation_.settings.servers) {
-      const uint64_t before = registrations_;
+      hasRegistered_ = false;
       co_await serve(server).catch_([](kj::Exception&&) {});
-      simulation_.results.ossReconnects += registrations_ != before ? 1 : 0;
+      simulation_.results.ossReconnects += hasRegistered_ ? 1 : 0;
     }
-    co_await simulation_.timer.afterDelay(kOssRetryDelay);
+    co_await simulation_.timer.afterDelay(randomDelay(kOssRetryDelay / 2, kOssRetryDelay));
   }
 }
 
@@ -172,62 +228,86 @@ kj::Promise<void> MockOss::serve(HostPort server) {
       co_await timer.timeoutAfter(kOssCallTimeout, dialer_.connectToMds(addressOf(server)));
   capnp::TwoPartyClient connection(*stream);
   mds_ = connection.bootstrap().castAs<rpc::Mds>();
-  KJ_DEFER({
-    for (auto& ost : osts_) ost.lease.reset();
-    mds_.reset();
-  });
-  co_await timer.timeoutAfter(silenceMax(), makeHelloRequest(*mds_).send());
+  KJ_DEFER(mds_.reset());
+  auto request = makeHelloRequest(*mds_);
+  request.setPolicyVersion(serverPolicyVersion(simulation_.settings));
+  const auto hello = co_await timer.timeoutAfter(silenceMax(), request.send());
+  learnServerPolicy(simulation_.settings, hello.getPolicy());
+  auto ended = connection.onDisconnect();
+  for (auto& ost : osts_) ended = ended.exclusiveJoin(keepRegistered(ost));
+  co_await ended;
+}
+
+kj::Promise<void> MockOss::untilWantedIs(const MockOst& ost, bool wanted) {
+  while (ost.isWanted != wanted) co_await wantedChanged_.wait();
+}
+
+// The MDS notices that an OST is down when the capability of its lease is released.
+kj::Promise<void> MockOss::keepRegistered(MockOst& ost) {
   for (;;) {
-    auto wanted = wanted_.wait();
-    kj::Vector<kj::Promise<void>> calls;
-    for (auto& ost : osts_)
-      if (ost.up) calls.add(ost.lease ? renew(ost) : registerOst(ost));
-    co_await kj::joinPromises(calls.releaseAsArray());
-    co_await timer.afterDelay(kOssRenewInterval)
-        .exclusiveJoin(kj::mv(wanted))
-        .exclusiveJoin(connection.onDisconnect());
+    co_await untilWantedIs(ost, true);
+    co_await registerOst(ost);
+    if (ost.lease) {
+      KJ_DEFER(ost.lease.reset());
+      Renewals renewals;
+      try {
+        co_await untilWantedIs(ost, false)
+            .exclusiveJoin(keepRenewing(ost, renewals))
+            .exclusiveJoin(renewals.failure())
+            .exclusiveJoin(ost.follow(*ost.lease));
+        continue;
+      } catch (const kj::Exception& exception) {
+        // Perhaps only this lease has ended. Registering tells which.
+        if (exception.getType() == kj::Exception::Type::OVERLOADED) throw;
+      }
+    }
+    co_await simulation_.timer.afterDelay(kOssRetryDelay);
   }
 }
 
-kj::Promise<void> MockOss::registerOst(Ost& ost) {
-  const uint32_t server = osts_.front().index / kOstsMax;
+// Leaves the OST without a lease if the MDS refuses it.
+kj::Promise<void> MockOss::registerOst(MockOst& ost) {
+  const Settings& settings = simulation_.settings;
   auto request = mds_->registerOstRequest();
   auto registration = request.initRequest();
-  registration.setFsname(simulation_.settings.fsname.c_str());
-  registration.setIndex(ost.index);
-  registration.setUuid(fmt::format("00000000-0000-4000-8000-{:012x}", ost.index).c_str());
-  // Nothing connects to this address. It only gives the cluster map a realistic size.
-  registration.setHost(simulation_.settings.servers.front().host.c_str());
-  auto ports = registration.initPorts(4);
-  for (uint32_t i = 0; i < ports.size(); ++i) ports.set(i, 1024 + (server * ports.size()) + i);
-  registration.setNode(fmt::format("oss{:04}", server).c_str());
-  registration.setStart(1);
-  registration.setServer(server + 1);
-  encodeSpace(kMockSpace, registration.initStats());
+  ost.describe(registration);
+  registration.setFsname(settings.fsname.c_str());
+  registration.setHost(settings.servers.front().host.c_str());
+  registration.initPorts(1).set(0, dataPort_->getPort());
+  registration.setNode(fmt::format("oss{:04}", number_).c_str());
+  registration.setRack(fmt::format("rack{:02}", rack()).c_str());
+  registration.setServer(serverId_);
   request.setControl(kj::heap<Control>(*this, ost));
+  ++simulation_.results.registrations;
   auto reply = co_await simulation_.nodeTimer.timeoutAfter(kOssCallTimeout, request.send());
+  if (reply.getError() == EBUSY) co_return;
   if (reply.getError() != 0) {
     simulation_.results.addError(std::string("the MDS refused an OST: ") +
                                  reply.getMessage().cStr());
     co_return;
   }
-  ++registrations_;
+  hasRegistered_ = true;
   validSessions_.clear();
-  if (ost.up) ost.lease = reply.getLease();
-  registered_.notify();
+  checks_.clearCache();
+  ost.noteRegistered(reply.getChains());
+  ost.lease = reply.getLease();
 }
 
-kj::Promise<void> MockOss::renew(Ost& ost) {
+// A reply can wait for seconds behind the messages of the clients in this process. A real OSS has
+// a CPU of its own, so the next renewal does not wait for that.
+kj::Promise<void> MockOss::keepRenewing(MockOst& ost, Renewals& renewals) {
+  for (;;) {
+    if (!renewals.isFull()) renewals.add(renew(ost));
+    co_await simulation_.timer.afterDelay(kOssRenewInterval);
+  }
+}
+
+kj::Promise<void> MockOss::renew(MockOst& ost) {
   auto request = ost.lease->renewRequest();
-  encodeSpace(kMockSpace, request.initStats());
-  return simulation_.nodeTimer.timeoutAfter(silenceMax(), request.send().ignoreResult());
-}
-
-MockStorage::MockStorage(Simulation& simulation) {
-  const uint32_t osts = simulation.settings.mockOsts;
-  for (uint32_t first = 0; first < osts; first += MockOss::kOstsMax)
-    servers_.push_back(
-        kj::heap<MockOss>(simulation, first, std::min(MockOss::kOstsMax, osts - first)));
+  ost.fillStats(request.initStats());
+  request.setPolicyVersion(serverPolicyVersion(simulation_.settings));
+  const auto reply = co_await simulation_.nodeTimer.timeoutAfter(silenceMax(), request.send());
+  learnServerPolicy(simulation_.settings, reply.getPolicy());
 }
 
 }  // namespace trainfs::load

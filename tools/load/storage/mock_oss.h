@@ -1,79 +1,86 @@
 // A simulated OSS with a few OSTs. It speaks the real control protocol to the MDS: it registers,
-// renews, checks sessions, and answers fence, stat, truncate and destroy. Simulated clients call it
-// directly instead of sending bulk frames, and it stores only the sizes of objects.
+// renews, checks sessions, and answers fence, stat, truncate and destroy. Owned by MockStorage.
 #pragma once
 
 #include <kj/async.h>
 
 #include <cstdint>
-#include <memory>
+#include <deque>
 #include <optional>
+#include <string>
 #include <unordered_map>
 #include <unordered_set>
-#include <vector>
 
 #include "load/base/dialer.h"
 #include "load/base/simulation.h"
+#include "load/storage/mock_ost.h"
 #include "mds.capnp.h"
+#include "oss/control/session_checks.h"
+#include "oss/data/session_table.h"
 #include "trainfs/types.h"
 
 namespace trainfs::load {
+
+// All copies of an object are equal, so all OSTs share one record of it.
+struct MockObject {
+  uint64_t sizeBytes = 0;
+  Time mtime;
+};
+using MockObjects = std::unordered_map<ObjectId, MockObject>;
 
 class MockOss {
  public:
   static constexpr uint32_t kOstsMax = 8;
 
-  // Serves the OSTs from `firstOst` on, and starts to register them.
-  MockOss(Simulation& simulation, uint32_t firstOst, uint32_t ostCount);
+  // Has the OSTs from `number` * kOstsMax on. It is switched off at first.
+  MockOss(Simulation& simulation, MockObjects& objects, uint32_t number, uint32_t ostCount);
 
-  // Takes an OST down, or lets it register again.
+  void powerOn();
+  // Closes the connection. The OSTs do not resign, so their chains wait for the leases to expire.
+  void powerOff();
+  // Zero while it is on.
+  Clock::duration offFor() const;
+  // Takes one OST down, or lets it register again.
   void setUp(uint32_t ost, bool up);
-  kj::Promise<void> untilRegistered(uint32_t ost);
-  // Waits until the OST is registered, and fails if the MDS does not know the session.
-  kj::Promise<void> admit(uint32_t ost, SessionId session, uint32_t epoch);
-  void write(const ObjectExtent& extent);
-  bool has(const ObjectExtent& extent);
-  // The number of sessions that the MDS has.
-  kj::Promise<size_t> countSessions();
+
+  uint32_t rack() const { return number_ % simulation_.settings.racks; }
+  MockOst& at(uint32_t ost) { return osts_.at(ost % kOstsMax); }
+  // False: try again later. Fails if the MDS does not know the session.
+  kj::Promise<bool> admit(uint32_t ost, SessionId session, uint32_t epoch);
+  // The number of sessions at the MDS whose client name begins with `prefix`.
+  kj::Promise<size_t> countSessions(std::string prefix);
 
  private:
-  struct Object {
-    uint64_t sizeBytes = 0;
-    Time mtime;
-  };
-  struct Ost {
-    uint32_t index = 0;
-    bool up = true;
-    std::optional<rpc::OstLease::Client> lease;
-    std::unordered_map<ObjectId, Object> objects;
-  };
   class Control;
+  class Renewals;
 
-  Ost& at(uint32_t ost) { return osts_.at(ost - osts_.front().index); }
-  kj::Promise<void> stayRegistered();
+  kj::Promise<void> acceptProbes();
+  kj::Promise<void> stayConnected();
   kj::Promise<void> serve(HostPort server);
-  kj::Promise<void> registerOst(Ost& ost);
-  kj::Promise<void> renew(Ost& ost);
+  kj::Promise<void> keepRegistered(MockOst& ost);
+  kj::Promise<void> registerOst(MockOst& ost);
+  kj::Promise<void> keepRenewing(MockOst& ost, Renewals& renewals);
+  kj::Promise<void> renew(MockOst& ost);
+  kj::Promise<void> untilWantedIs(const MockOst& ost, bool wanted);
+  std::optional<rpc::OstLease::Client> leaseOf(uint32_t ost);
+  void fence(uint64_t session, uint32_t epoch);
   kj::Duration silenceMax() const;
 
   Simulation& simulation_;
+  MockObjects& objects_;
+  const uint32_t number_;
   Dialer dialer_;
-  std::vector<Ost> osts_;
+  kj::Own<kj::ConnectionReceiver> dataPort_;
+  std::deque<MockOst> osts_;
+  uint64_t serverId_ = 0;
+  std::optional<Clock::time_point> offSince_;
   std::optional<rpc::Mds::Client> mds_;
-  std::unordered_set<uint64_t> validSessions_;
-  uint64_t registrations_ = 0;
-  Condition registered_;
-  Condition wanted_;  // an OST is to register
-};
-
-// All mock OSSs.
-class MockStorage {
- public:
-  explicit MockStorage(Simulation& simulation);
-  MockOss& ossOf(uint32_t ost) { return *servers_.at(ost / MockOss::kOstsMax); }
-
- private:
-  std::vector<kj::Own<MockOss>> servers_;
+  bool hasRegistered_ = false;  // over the present connection
+  oss::SessionTable fences_;
+  oss::SessionChecks checks_;
+  std::unordered_set<uint64_t> validSessions_;  // stands for the open data connections
+  Condition wantedChanged_;
+  kj::Promise<void> running_ = nullptr;  // last: it uses all of the above
 };
 
 }  // namespace trainfs::load
