@@ -23,6 +23,7 @@ using SessionRpc = rpc::Session::Client;
 
 LightSession::LightSession(Simulation& simulation, const Role& role)
     : simulation_(simulation),
+      isLibrary_(role.isLibrary),
       dialer_(simulation, simulation.settings.clientKeyring, role.node),
       options_{.servers = simulation.settings.servers,
                .fsname = simulation.settings.fsname,
@@ -39,6 +40,9 @@ void LightSession::connect() {
   session_ = kj::heap<client::MdsSession>(0, options_.servers, options_, events(),
                                           simulation_.inbox, simulation_.io.provider->getNetwork(),
                                           simulation_.nodeTimer, onAttempt, dial);
+  if (!isLibrary_)
+    session_->decodeMapsWith(
+        [this](auto bytes) { return simulation_.maps.decode(bytes, routes_); });
 }
 
 kj::Promise<void> LightSession::start() {
@@ -262,7 +266,7 @@ void LightSession::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
 void LightSession::mapChanged(ClusterMap map) {
   ++simulation_.results.mapUpdates;
   featureLevel_ = map.featureLevel;
-  routes_.take(map.chains);
+  routes_.merge(ChainRoutes(map.chains));
   for (auto& ost : map.osts) {
     if (ost.index >= activeOsts_.size()) activeOsts_.resize(ost.index + 1);
     activeOsts_[ost.index] = ost.active;

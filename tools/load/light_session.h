@@ -17,9 +17,9 @@
 #include "activity/records.h"
 #include "client/mds/mds_client.h"
 #include "client/mds/mds_session.h"
+#include "load/base/chain_routes.h"
 #include "load/base/dialer.h"
 #include "load/base/simulation.h"
-#include "load/chain_routes.h"
 #include "load/metadata_cache.h"
 
 namespace trainfs::load {
@@ -41,6 +41,7 @@ class LightSession final : private client::MdsEvents {
   // `records` must be those of a successor.
   kj::Promise<void> restart(client::RecordFile& records);
   kj::Promise<void> end();
+  bool isLibrary() const { return isLibrary_; }
   bool isOpen() const { return session_.get() != nullptr; }
   // Renews the session now. If it has ended, that counts as an eviction.
   kj::Promise<void> verify();
@@ -107,6 +108,7 @@ class LightSession final : private client::MdsEvents {
   std::vector<FileLock> heldLocks(uint16_t) override { return {}; }
 
   Simulation& simulation_;
+  const bool isLibrary_;
   Dialer dialer_;
   client::MdsClientOptions options_;
   MetadataCache cache_;

@@ -30,6 +30,7 @@ class MdsSession final {
   // Resumes the session of an earlier process. Call it right after the constructor.
   void inherit(Recorded<MdsSessionRecord> record);
   CallRunner& calls() { return calls_; }
+  void decodeMapsWith(MapReceiver::Decode decode) { maps_.decodeWith(std::move(decode)); }
   void onMap(MapFeed::OnMap call) { maps_.onMap(std::move(call)); }
   void setServers(std::vector<HostPort> servers) { servers_.setGiven(std::move(servers)); }
   MdsServers& servers() { return servers_; }

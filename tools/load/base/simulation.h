@@ -17,6 +17,7 @@
 #include "auth/keyring.h"
 #include "client/base/statistics.h"
 #include "client/mds/mds_call.h"
+#include "load/base/chain_routes.h"
 #include "load/base/node_timer.h"
 #include "load/base/traffic_meter.h"
 #include "mds/base/condition.h"
@@ -104,6 +105,7 @@ class Simulation final : private kj::TaskSet::ErrorHandler {
   client::Statistics statistics;
   client::MdsInbox inbox;  // the sessions post their replies to recalls here
   TrafficMeter fromMds;
+  SharedMapDecoder maps;
 
  private:
   kj::Promise<void> measureLag();

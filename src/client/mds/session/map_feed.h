@@ -18,6 +18,7 @@ class MapFeed {
  public:
   MapFeed(const SessionLink& link, MdsEvents& events) : link_(link), events_(events) {}
 
+  void decodeWith(MapReceiver::Decode decode) { receiver_.decodeWith(std::move(decode)); }
   // Gets each map before the client does.
   using OnMap = std::function<void(const ClusterMap& map)>;
   void onMap(OnMap call) { onMap_ = std::move(call); }

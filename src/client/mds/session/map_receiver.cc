@@ -15,7 +15,7 @@ ClusterMap MapReceiver::take(rpc::MapUpdate::Reader update, uint64_t version) {
   KJ_REQUIRE(update.getWhole() || (hadMap && update.getBase() == version),
              "the MDS sent a map update that does not apply to this client's map", update.getBase(),
              version);
-  auto changes = decodeMapChanges(update.getChanges());
+  auto changes = decode_(update.getChanges());
   if (update.getWhole()) fsname_ = std::move(changes.fsname);
   if (changes.mdts) mdts_ = std::move(*changes.mdts);
 

@@ -3,10 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "mds.capnp.h"
+#include "protocol/map_update.h"
 #include "trainfs/protocol/cluster_map.h"
 
 namespace trainfs::client {
@@ -14,6 +17,10 @@ namespace trainfs::client {
 class MapReceiver {
  public:
   explicit MapReceiver(uint16_t mdt) : mdt_(mdt) {}
+
+  // Replaces decodeMapChanges(), so that the sessions of one process can share that work.
+  using Decode = std::function<MapChanges(kj::ArrayPtr<const kj::byte>)>;
+  void decodeWith(Decode decode) { decode_ = std::move(decode); }
 
   // For SessionRequest.mapDigest.
   uint64_t digest() const { return digest_; }
@@ -28,6 +35,7 @@ class MapReceiver {
 
  private:
   const uint16_t mdt_;
+  Decode decode_ = decodeMapChanges;
   uint64_t digest_ = 0;  // 0: only a whole update applies
   std::string fsname_;
   std::vector<MdtAddress> mdts_;
