@@ -2,7 +2,6 @@
 
 #include <sys/stat.h>
 
-#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -15,12 +14,9 @@ namespace trainfs::load {
 
 namespace {
 
-// As in src/client/ops/directory_reader.cc and src/client/prefetch/names_ahead.h.
+// As in src/client/ops/directory_reader.cc.
 constexpr uint32_t kFirstListedEntries = 64;
 constexpr uint32_t kListedNames = 4096;
-constexpr uint32_t kLookupsBeforePrefetch = 4;
-constexpr uint32_t kLookupsAfterRefusal = 1024;
-constexpr uint32_t kPrefetchedEntriesMax = 1024;
 constexpr std::chrono::seconds kAccessTimesInterval{5};  // as in src/client/client.cc
 
 }  // namespace
@@ -56,6 +52,7 @@ kj::Promise<void> LightClient::unmount() {
 
 void LightClient::dropCaches() {
   session_.dropCache();
+  prefetches_ = std::make_unique<client::EntryPrefetchRule>();
 }
 
 // ---- path resolution ----
@@ -75,29 +72,22 @@ kj::Promise<std::optional<FileInfo>> LightClient::lookup(Place place) {
   auto* cache = session_.cache();
   auto cached = cache == nullptr ? std::nullopt : cache->findEntry(place.directory, place.name);
   if (cached == kNoInode) co_return std::nullopt;
-  if (cached) co_return co_await attributes(*cached);
+  if (cached) {
+    if (cache->usePrefetched(place.directory, place.name)) prefetches_->hit(place.directory);
+    co_return co_await attributes(*cached);
+  }
   auto found = valueOrFail(co_await session_.lookup(place.directory, place.name), "lookup");
   if (!found.node) co_return std::nullopt;
-  if (found.keepName) {
-    auto& state = prefetches_[place.directory];
-    const uint32_t wanted = state.refused ? kLookupsAfterRefusal : kLookupsBeforePrefetch;
-    if (!state.inFlight && ++state.lookups >= wanted)
-      simulation_.inBackground(prefetch(place.directory));
-  }
+  if (found.keepName)
+    if (const auto request = prefetches_->missed(place.directory, place.parent))
+      simulation_.inBackground(prefetch(place.directory, *request));
   co_return FileInfo::of(*found.node);
 }
 
-kj::Promise<void> LightClient::prefetch(InodeId directory) {
-  auto& state = prefetches_[directory];
-  state.inFlight = true;
-  state.lookups = 0;
-  auto page = valueOrFail(
-      co_await session_.readdir(directory, state.cookie, state.pageEntries, Listed::kNodes),
-      "prefetch");
-  state.inFlight = false;
-  state.refused = !page.keepNames;
-  state.pageEntries = std::min(state.pageEntries * 2, kPrefetchedEntriesMax);
-  state.cookie = page.end || page.entries.empty() ? 0 : page.entries.back().cookie;
+kj::Promise<void> LightClient::prefetch(InodeId directory,
+                                        client::EntryPrefetchRule::Request request) {
+  const auto page = valueOrFail(co_await session_.prefetch(directory, request), "prefetch");
+  prefetches_->fetched(directory, page);
 }
 
 kj::Promise<LightClient::Place> LightClient::findParent(std::string path) {
@@ -109,7 +99,7 @@ kj::Promise<LightClient::Place> LightClient::findParent(std::string path) {
     if (slash == std::string::npos) co_return kj::mv(place);
     auto directory = co_await lookup(place);
     if (!directory) failJob("directory " + path.substr(0, slash) + " is missing");
-    place.directory = directory->inode;
+    place.parent = std::exchange(place.directory, directory->inode);
     start = slash + 1;
   }
 }
@@ -131,6 +121,7 @@ kj::Promise<std::vector<std::string>> LightClient::list(std::string path) {
   std::vector<std::string> names;
   for (uint64_t cookie = 0;;) {
     const bool first = cookie == 0;
+    if (!first) prefetches_->listedNames(directory->inode, cookie);
     auto page = valueOrFail(co_await session_.readdir(directory->inode, cookie,
                                                       first ? kFirstListedEntries : kListedNames,
                                                       first ? Listed::kNodes : Listed::kNames),

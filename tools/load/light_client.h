@@ -6,11 +6,12 @@
 #include <kj/async.h>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
+#include "client/prefetch/entry_prefetch_rule.h"
 #include "load/activity_reporter.h"
 #include "load/base/simulation.h"
 #include "load/bulk_client.h"
@@ -57,20 +58,13 @@ class LightClient {
   struct Place {
     InodeId directory;
     std::string name;
-  };
-  // See NamesAhead in src/client/prefetch/.
-  struct Prefetch {
-    uint32_t lookups = 0;
-    uint32_t pageEntries = 128;
-    uint64_t cookie = 0;
-    bool inFlight = false;
-    bool refused = false;
+    InodeId parent = {};  // of the directory
   };
 
   kj::Promise<Place> findParent(std::string path);
   kj::Promise<std::optional<FileInfo>> lookup(Place place);
   kj::Promise<FileInfo> attributes(InodeId inode);
-  kj::Promise<void> prefetch(InodeId directory);
+  kj::Promise<void> prefetch(InodeId directory, client::EntryPrefetchRule::Request request);
   kj::Promise<void> transfer(BulkOp op, ObjectExtent extent);
   std::optional<MockStorage::Request> route(BulkOp op, const ObjectExtent& extent,
                                             uint32_t attempt);
@@ -83,7 +77,8 @@ class LightClient {
   LightSession session_;
   BulkClient bulk_;
   ActivityReporter activity_;
-  std::unordered_map<InodeId, Prefetch> prefetches_;
+  std::unique_ptr<client::EntryPrefetchRule> prefetches_ =
+      std::make_unique<client::EntryPrefetchRule>();
   std::vector<Accessed> accessed_;  // at most kAccessedMax
   Clock::time_point firstAccessedAt_;
 };

@@ -19,6 +19,17 @@ namespace {
 using client::MdsCallKind;
 using SessionRpc = rpc::Session::Client;
 
+auto readdirSender(InodeId directory, uint64_t cookie, uint32_t entriesMax, Listed listed) {
+  return [=](SessionRpc& session) {
+    auto request = session.readdirRequest();
+    request.setInode(directory.value);
+    request.setCookie(cookie);
+    request.setEntriesMax(entriesMax);
+    request.setNamesOnly(listed == Listed::kNames);
+    return request.send();
+  };
+}
+
 }  // namespace
 
 LightSession::LightSession(Simulation& simulation, const Role& role)
@@ -148,21 +159,33 @@ kj::Promise<Result<client::Node>> LightSession::instantiate(InodeId inode, uint8
 
 kj::Promise<Result<client::DirPage>> LightSession::readdir(InodeId directory, uint64_t cookie,
                                                            uint32_t entriesMax, Listed listed) {
-  auto send = [=](SessionRpc& session) {
-    auto request = session.readdirRequest();
-    request.setInode(directory.value);
-    request.setCookie(cookie);
-    request.setEntriesMax(entriesMax);
-    request.setNamesOnly(listed == Listed::kNames);
-    return request.send();
-  };
   auto decode = [=, this, askedAt = cache_.now()](auto& reply) {
     auto page = client::decodePage(reply, entriesMax);
     page.directory = directory;
     cache_.addPage(page, askedAt);
     return page;
   };
-  return ask<client::DirPage>(MdsCallKind::kReaddir, std::move(send), std::move(decode));
+  return ask<client::DirPage>(MdsCallKind::kReaddir,
+                              readdirSender(directory, cookie, entriesMax, listed),
+                              std::move(decode));
+}
+
+kj::Promise<Result<client::EntryPrefetchRule::Page>> LightSession::prefetch(
+    InodeId directory, client::EntryPrefetchRule::Request wanted) {
+  using Summary = client::EntryPrefetchRule::Page;
+  auto decode = [=, this, askedAt = cache_.now()](auto& reply) {
+    client::DirPage page = client::decodePage(reply, wanted.entries);
+    page.directory = directory;
+    return Summary{.entries = page.entries.size(),
+                   .added = cache_.addPrefetched(page, askedAt),
+                   .lastCookie = page.entries.empty() ? 0 : page.entries.back().cookie,
+                   .end = page.end || page.entries.empty(),
+                   .isRefused = !page.keepNames,
+                   .clients = page.clients};
+  };
+  return ask<Summary>(MdsCallKind::kReaddir,
+                      readdirSender(directory, wanted.after, wanted.entries, Listed::kNodes),
+                      std::move(decode));
 }
 
 kj::Promise<void> LightSession::release(InodeId inode) {

@@ -17,6 +17,7 @@
 #include "activity/records.h"
 #include "client/mds/mds_client.h"
 #include "client/mds/mds_session.h"
+#include "client/prefetch/entry_prefetch_rule.h"
 #include "load/base/chain_routes.h"
 #include "load/base/dialer.h"
 #include "load/base/simulation.h"
@@ -53,6 +54,8 @@ class LightSession final : private client::MdsEvents {
   kj::Promise<Result<client::Node>> instantiate(InodeId inode, uint8_t component);
   kj::Promise<Result<client::DirPage>> readdir(InodeId directory, uint64_t cookie,
                                                uint32_t entriesMax, Listed listed);
+  kj::Promise<Result<client::EntryPrefetchRule::Page>> prefetch(
+      InodeId directory, client::EntryPrefetchRule::Request wanted);
   kj::Promise<Result<client::Outcome>> execute(client::Operation op, bool urgent = false);
   kj::Promise<void> release(InodeId inode);
   kj::Promise<Result<activity::Reply>> reportActivity(activity::Report report);

@@ -1,6 +1,8 @@
 #include "load/metadata_cache.h"
 
 #include <functional>
+#include <utility>
+#include <vector>
 
 namespace trainfs::load {
 
@@ -18,8 +20,20 @@ std::optional<InodeId> MetadataCache::findEntry(InodeId directory, const std::st
   auto cached = directories_.find(directory);
   if (cached == directories_.end()) return std::nullopt;
   auto entry = cached->second.entries.find(name);
-  if (entry != cached->second.entries.end()) return entry->second;
+  if (entry != cached->second.entries.end()) return entry->second.inode;
   return cached->second.complete ? std::optional(kNoInode) : std::nullopt;
+}
+
+MetadataCache::Entry* MetadataCache::entryOf(InodeId directory, const std::string& name) {
+  const auto cached = directories_.find(directory);
+  if (cached == directories_.end()) return nullptr;
+  const auto entry = cached->second.entries.find(name);
+  return entry == cached->second.entries.end() ? nullptr : &entry->second;
+}
+
+bool MetadataCache::usePrefetched(InodeId directory, const std::string& name) {
+  Entry* entry = entryOf(directory, name);
+  return entry != nullptr && std::exchange(entry->isPrefetched, false);
 }
 
 FileInfo* MetadataCache::findInode(InodeId inode) {
@@ -32,7 +46,7 @@ void MetadataCache::addEntry(InodeId directory, const std::string& name, InodeId
   if (isOvertaken(directory, askedAt) || recalledAt(Kept::kNames, directory) > askedAt ||
       recalledAt(Kept::kNames, directory, name) > askedAt)
     return dropEntry(directory, name);
-  directories_[directory].entries[name] = inode;
+  directories_[directory].entries[name].inode = inode;
 }
 
 void MetadataCache::addEmptyDirectory(InodeId directory, Tick askedAt) {
@@ -52,6 +66,17 @@ void MetadataCache::addPage(const client::DirPage& page, Tick askedAt) {
     if (page.keepNames) addEntry(page.directory, entry.name, entry.node.attributes.inode, askedAt);
     addInode(entry.node, askedAt);
   }
+}
+
+size_t MetadataCache::addPrefetched(const client::DirPage& page, Tick askedAt) {
+  if (!page.keepNames) return 0;
+  std::vector<const std::string*> added;
+  for (const auto& entry : page.entries)
+    if (entryOf(page.directory, entry.name) == nullptr) added.push_back(&entry.name);
+  addPage(page, askedAt);
+  for (const auto* name : added)
+    if (Entry* entry = entryOf(page.directory, *name)) entry->isPrefetched = true;
+  return added.size();
 }
 
 void MetadataCache::dropEntry(InodeId directory, const std::string& name) {

@@ -36,23 +36,32 @@ class MetadataCache {
 
   // kNoInode: the entry is known not to exist. Nothing: the MDS has to be asked.
   std::optional<InodeId> findEntry(InodeId directory, const std::string& name) const;
+  // Whether the entry is prefetched and has not been used yet. It is used from now on.
+  bool usePrefetched(InodeId directory, const std::string& name);
   FileInfo* findInode(InodeId inode);
 
   void addEntry(InodeId directory, const std::string& name, InodeId inode, Tick askedAt);
   void addEmptyDirectory(InodeId directory, Tick askedAt);
   void addInode(const client::Node& node, Tick askedAt);
   void addPage(const client::DirPage& page, Tick askedAt);
+  // Returns how many of the entries are new.
+  size_t addPrefetched(const client::DirPage& page, Tick askedAt);
   void dropEntry(InodeId directory, const std::string& name);
   void dropInode(InodeId inode) { inodes_.erase(inode); }
   void recall(const Recall& recall);
 
  private:
+  struct Entry {
+    InodeId inode;
+    bool isPrefetched = false;
+  };
   struct Directory {
-    std::unordered_map<std::string, InodeId> entries;
+    std::unordered_map<std::string, Entry> entries;
     bool complete = false;  // no other entries exist
   };
   // When something was last recalled. Keys may share a slot, which only causes a cache miss.
   Tick& recalledAt(Kept what, InodeId inode, std::string_view name = {});
+  Entry* entryOf(InodeId directory, const std::string& name);
   bool isOvertaken(InodeId directory, Tick askedAt);
 
   std::unordered_map<InodeId, Directory> directories_;
