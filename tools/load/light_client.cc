@@ -253,6 +253,7 @@ kj::Promise<void> LightClient::transfer(BulkOp op, ObjectExtent extent) {
   const auto start = Clock::now();
   for (uint32_t attempt = 0;; ++attempt) {
     const auto request = route(op, extent, attempt);
+    if (!request) co_await session_.requireChain(extent.chain);
     if (request && co_await storage_.serve(*request)) {
       if (op != BulkOp::kSync)
         activity_.countOstRequest(request->ost, op == BulkOp::kWrite, extent.lengthBytes, start);

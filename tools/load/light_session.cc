@@ -41,7 +41,10 @@ LightSession::LightSession(Simulation& simulation, const Role& role)
                .clientName = role.name,
                .statistics = &simulation.statistics,
                .node = fmt::format("node{:05}", role.node),
-               .keyring = simulation.settings.clientKeyring} {}
+               .keyring = simulation.settings.clientKeyring} {
+  // As in src/library/ops/session.cc.
+  options_.idles = options_.hasLifeline = options_.takesPartialMap = isLibrary_;
+}
 
 void LightSession::connect() {
   auto onAttempt = [this](const std::optional<client::NoSession>& failure) {
@@ -203,6 +206,16 @@ kj::Promise<void> LightSession::release(InodeId inode) {
   valueOrFail(released, "close");
 }
 
+kj::Promise<void> LightSession::requireChain(ChainId chain) {
+  if (!hasPartialMap_) co_return;
+  auto send = [chain](SessionRpc& session) {
+    auto request = session.useChainsRequest();
+    request.initChains(1).set(0, chain.value);
+    return request.send();
+  };
+  valueOrFail(co_await ask<Done>(MdsCallKind::kOther, send, client::kNoResult), "useChains");
+}
+
 kj::Promise<Result<activity::Reply>> LightSession::reportActivity(activity::Report report) {
   auto send = [report = std::move(report)](SessionRpc& session) {
     auto request = session.reportActivityRequest();
@@ -213,7 +226,7 @@ kj::Promise<Result<activity::Reply>> LightSession::reportActivity(activity::Repo
   auto call = client::makeQuestion<activity::Reply>(
       MdsCallKind::kOther, std::move(send),
       [](const auto& reply) { return activity::decodeReply(reply.getReply()); }, std::move(answer));
-  call->waits = true;
+  call->waits = call->keepsIdle = true;
   submit(std::move(call));
   return kj::mv(promise);
 }
@@ -289,6 +302,7 @@ void LightSession::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
 void LightSession::mapChanged(ClusterMap map) {
   ++simulation_.results.mapUpdates;
   featureLevel_ = map.featureLevel;
+  hasPartialMap_ = map.isPartial;
   routes_.merge(ChainRoutes(map.chains));
   for (auto& ost : map.osts) {
     if (ost.index >= activeOsts_.size()) activeOsts_.resize(ost.index + 1);

@@ -42,7 +42,6 @@ class LightSession final : private client::MdsEvents {
   // `records` must be those of a successor.
   kj::Promise<void> restart(client::RecordFile& records);
   kj::Promise<void> end();
-  bool isLibrary() const { return isLibrary_; }
   bool isOpen() const { return session_.get() != nullptr; }
   // Renews the session now. If it has ended, that counts as an eviction.
   kj::Promise<void> verify();
@@ -58,6 +57,8 @@ class LightSession final : private client::MdsEvents {
       InodeId directory, client::EntryPrefetchRule::Request wanted);
   kj::Promise<Result<client::Outcome>> execute(client::Operation op, bool urgent = false);
   kj::Promise<void> release(InodeId inode);
+  // Has the MDS add the chain to the map, if that is partial.
+  kj::Promise<void> requireChain(ChainId chain);
   kj::Promise<Result<activity::Reply>> reportActivity(activity::Report report);
   // For parts of the real client that make their own calls.
   void submit(std::unique_ptr<client::MdsCall> call) { session_->submit(std::move(call)); }
@@ -80,6 +81,7 @@ class LightSession final : private client::MdsEvents {
   SessionId id() const { return id_; }
   uint32_t epoch() const { return epoch_; }
   FeatureLevel featureLevel() const { return featureLevel_; }
+  bool hasPartialMap() const { return hasPartialMap_; }
   bool isActive(uint32_t ost) const { return ost < activeOsts_.size() && activeOsts_[ost]; }
   const OstAddress& realOst(uint32_t ost) const { return realOsts_.at(ost); }
   const ChainRoutes& routes() const { return routes_; }
@@ -122,6 +124,7 @@ class LightSession final : private client::MdsEvents {
   uint64_t openings_ = 0;  // how often a session was opened or resumed
   client::BootClock::time_point leaseEnd_;
   FeatureLevel featureLevel_ = 0;
+  bool hasPartialMap_ = false;
   std::vector<bool> activeOsts_;
   ChainRoutes routes_;
   std::map<uint32_t, OstAddress> realOsts_;  // the addresses of mock OSTs are not needed

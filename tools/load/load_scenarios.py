@@ -28,8 +28,8 @@ SCENARIOS: dict[str, tuple[list[str], list[str]]] = {
 }
 # These steps only wait, while the nodes go on in the background.
 WAITING_STEPS = ("idle", "baseline", "become-idle", "library-idle")
-# A library session counts as idle after this time, or after the time of the measurement if that is shorter.
-BECOME_IDLE_SECONDS = 15
+# An unused library session gives up its lease within this time. A shorter measurement waits less.
+BECOME_IDLE_SECONDS = 12
 # The steps of the epoch get one more second for so many files.
 EPOCH_FILES_PER_SECOND_MIN = 1000
 FAILURE_KEYS = ("errors", "evictions", "timed_out")

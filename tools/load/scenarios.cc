@@ -152,6 +152,7 @@ kj::Promise<void> Scenarios::verifyJob(LightClient& node) {
   node.bulk().disconnect();
   co_await node.activity().flush();
   co_await session.verify();
+  if (session.hasPartialMap()) co_return;
   for (uint32_t ost = 0; ost < simulation_.settings.mockOsts; ++ost)
     if (!session.isActive(ost)) co_await session.untilOstIs(ost, true);
 }
