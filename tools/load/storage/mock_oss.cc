@@ -18,9 +18,7 @@ namespace trainfs::load {
 namespace {
 
 // The timing of the real OSS, see src/oss/control/control.h.
-constexpr auto kOssRenewInterval = 2 * kj::SECONDS;
-constexpr auto kOssCallTimeout = 10 * kj::SECONDS;
-constexpr auto kOssReplicaTimeout = 2 * kj::SECONDS;
+constexpr auto kOssConnectTimeout = 5 * kj::SECONDS;
 constexpr auto kOssRetryDelay = 300 * kj::MILLISECONDS;
 
 ObjectId objectIn(capnp::Data::Reader data) {
@@ -103,7 +101,7 @@ class MockOss::Control final : public rpc::OssControl::Server {
 };
 
 // The renewals of one OST that have no reply yet.
-class MockOss::Renewals final : private kj::TaskSet::ErrorHandler {
+class MockOss::PendingRenewals final : private kj::TaskSet::ErrorHandler {
  public:
   void add(kj::Promise<void> renewal) {
     ++inFlight_;
@@ -130,6 +128,10 @@ MockOss::MockOss(Simulation& simulation, MockObjects& objects, uint32_t number, 
       objects_(objects),
       number_(number),
       dialer_(simulation, simulation.settings.serverKeyring, simulation.newNode()),
+      watch_(simulation.nodeTimer,
+             {.nodes = [this] { return replicas(); },
+              .connect = [this](const std::string& replica) { return connect(replica); },
+              .isReplica = [](auto /*hello*/) { return true; }}),
       checks_(simulation.nodeTimer, fences_, std::bind_front(&MockOss::leaseOf, this)) {
   for (uint32_t i = 0; i < ostCount; ++i) osts_.emplace_back(simulation, (number * kOstsMax) + i);
   simulation_.inBackground(checks_.run());
@@ -206,32 +208,42 @@ kj::Promise<size_t> MockOss::countSessions(std::string prefix) {
 
 // ---- with the MDS ----
 
-kj::Duration MockOss::silenceMax() const {
-  return simulation_.settings.servers.size() > 1 ? kOssReplicaTimeout : kOssCallTimeout;
+std::vector<std::string> MockOss::replicas() const {
+  std::vector<std::string> all;
+  for (const auto& server : simulation_.settings.servers) all.push_back(hostPortText(server));
+  return all;
+}
+
+kj::Promise<kj::Own<kj::AsyncIoStream>> MockOss::connect(const std::string& replica) {
+  HostPort server;
+  KJ_REQUIRE(parseHostPort(replica, kDefaultMdsPort, server), "the address is malformed");
+  return connectTimeout_.limit(kOssConnectTimeout, dialer_.connectToMds(addressOf(server)));
 }
 
 kj::Promise<void> MockOss::stayConnected() {
-  for (;;) {
-    for (const auto& server : simulation_.settings.servers) {
-      hasRegistered_ = false;
-      co_await serve(server).catch_([](kj::Exception&&) {});
-      simulation_.results.ossReconnects += hasRegistered_ ? 1 : 0;
-    }
-    co_await simulation_.timer.afterDelay(randomDelay(kOssRetryDelay / 2, kOssRetryDelay));
+  const auto all = replicas();
+  for (size_t attempt = 0;; ++attempt) {
+    if (const auto leader = watch_.takeLeader())
+      attempt = std::ranges::find(all, *leader) - all.begin();
+    const std::string& replica = all[attempt % all.size()];
+    hasRegistered_ = false;
+    co_await watch_.run(replica).exclusiveJoin(serve(replica)).catch_([](kj::Exception&&) {});
+    simulation_.results.ossReconnects += hasRegistered_ ? 1 : 0;
+    if (!watch_.knowsLeader() && (attempt + 1) % all.size() == 0)
+      co_await simulation_.timer.afterDelay(randomDelay(kOssRetryDelay / 2, kOssRetryDelay));
   }
 }
 
-// Ends with an exception when the server is lost or is not the leader.
-kj::Promise<void> MockOss::serve(HostPort server) {
-  auto& timer = simulation_.nodeTimer;
-  auto stream =
-      co_await timer.timeoutAfter(kOssCallTimeout, dialer_.connectToMds(addressOf(server)));
+// Ends when the server is lost or is not the leader.
+kj::Promise<void> MockOss::serve(std::string replica) {
+  auto stream = co_await connect(replica).attach(watch_.awaitReply());
   capnp::TwoPartyClient connection(*stream);
   mds_ = connection.bootstrap().castAs<rpc::Mds>();
   KJ_DEFER(mds_.reset());
   auto request = makeHelloRequest(*mds_);
   request.setPolicyVersion(serverPolicyVersion(simulation_.settings));
-  const auto hello = co_await timer.timeoutAfter(silenceMax(), request.send());
+  const auto hello = co_await request.send().attach(watch_.awaitReply());
+  watch_.setTerm(hello.getTerm());
   learnServerPolicy(simulation_.settings, hello.getPolicy());
   auto ended = connection.onDisconnect();
   for (auto& ost : osts_) ended = ended.exclusiveJoin(keepRegistered(ost));
@@ -249,11 +261,11 @@ kj::Promise<void> MockOss::keepRegistered(MockOst& ost) {
     co_await registerOst(ost);
     if (ost.lease) {
       KJ_DEFER(ost.lease.reset());
-      Renewals renewals;
+      PendingRenewals pending;
       try {
         co_await untilWantedIs(ost, false)
-            .exclusiveJoin(keepRenewing(ost, renewals))
-            .exclusiveJoin(renewals.failure())
+            .exclusiveJoin(keepRenewing(ost, pending))
+            .exclusiveJoin(pending.failure())
             .exclusiveJoin(ost.follow(*ost.lease));
         continue;
       } catch (const kj::Exception& exception) {
@@ -279,7 +291,7 @@ kj::Promise<void> MockOss::registerOst(MockOst& ost) {
   registration.setServer(serverId_);
   request.setControl(kj::heap<Control>(*this, ost));
   ++simulation_.results.registrations;
-  auto reply = co_await simulation_.nodeTimer.timeoutAfter(kOssCallTimeout, request.send());
+  auto reply = co_await request.send().attach(watch_.awaitReply());
   if (reply.getError() == EBUSY) co_return;
   if (reply.getError() != 0) {
     simulation_.results.addError(std::string("the MDS refused an OST: ") +
@@ -290,24 +302,28 @@ kj::Promise<void> MockOss::registerOst(MockOst& ost) {
   validSessions_.clear();
   checks_.clearCache();
   ost.noteRegistered(reply.getChains());
+  ost.numberAtMds = reply.getRegistration();
   ost.lease = reply.getLease();
 }
 
 // A reply can wait for seconds behind the messages of the clients in this process. A real OSS has
 // a CPU of its own, so the next renewal does not wait for that.
-kj::Promise<void> MockOss::keepRenewing(MockOst& ost, Renewals& renewals) {
+kj::Promise<void> MockOss::keepRenewing(MockOst& ost, PendingRenewals& pending) {
   for (;;) {
-    if (!renewals.isFull()) renewals.add(renew(ost));
-    co_await simulation_.timer.afterDelay(kOssRenewInterval);
+    if (!pending.isFull()) pending.add(renew(ost));
+    co_await simulation_.timer.atTime(renewals_.nextDue());
   }
 }
 
 kj::Promise<void> MockOss::renew(MockOst& ost) {
-  auto request = ost.lease->renewRequest();
-  ost.fillStats(request.initStats());
-  request.setPolicyVersion(serverPolicyVersion(simulation_.settings));
-  const auto reply = co_await simulation_.nodeTimer.timeoutAfter(silenceMax(), request.send());
-  learnServerPolicy(simulation_.settings, reply.getPolicy());
+  constexpr unsigned kStatsWords = 128;
+  auto stats = kj::heap<capnp::MallocMessageBuilder>(kStatsWords);
+  ost.fillStats(stats->initRoot<rpc::OstStats>());
+  const auto awaited = watch_.awaitReply();
+  auto renewing = renewals_.renew({*ost.lease, ost.index(), ost.numberAtMds, kj::mv(stats),
+                                   serverPolicyVersion(simulation_.settings)});
+  const auto renewed = co_await renewing;
+  learnServerPolicy(simulation_.settings, renewed.reply->getPolicy());
 }
 
 }  // namespace trainfs::load

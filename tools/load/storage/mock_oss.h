@@ -10,13 +10,17 @@
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
+#include <vector>
 
 #include "load/base/dialer.h"
 #include "load/base/simulation.h"
 #include "load/storage/mock_ost.h"
 #include "mds.capnp.h"
+#include "oss/control/leader_watch.h"
+#include "oss/control/lease_renewals.h"
 #include "oss/control/session_checks.h"
 #include "oss/data/session_table.h"
+#include "trainfs/base/growing_timeout.h"
 #include "trainfs/types.h"
 
 namespace trainfs::load {
@@ -52,19 +56,20 @@ class MockOss {
 
  private:
   class Control;
-  class Renewals;
+  class PendingRenewals;
 
   kj::Promise<void> acceptProbes();
   kj::Promise<void> stayConnected();
-  kj::Promise<void> serve(HostPort server);
+  std::vector<std::string> replicas() const;
+  kj::Promise<kj::Own<kj::AsyncIoStream>> connect(const std::string& replica);
+  kj::Promise<void> serve(std::string replica);
   kj::Promise<void> keepRegistered(MockOst& ost);
   kj::Promise<void> registerOst(MockOst& ost);
-  kj::Promise<void> keepRenewing(MockOst& ost, Renewals& renewals);
+  kj::Promise<void> keepRenewing(MockOst& ost, PendingRenewals& pending);
   kj::Promise<void> renew(MockOst& ost);
   kj::Promise<void> untilWantedIs(const MockOst& ost, bool wanted);
   std::optional<rpc::OstLease::Client> leaseOf(uint32_t ost);
   void fence(uint64_t session, uint32_t epoch);
-  kj::Duration silenceMax() const;
 
   Simulation& simulation_;
   MockObjects& objects_;
@@ -76,6 +81,9 @@ class MockOss {
   std::optional<Clock::time_point> offSince_;
   std::optional<rpc::Mds::Client> mds_;
   bool hasRegistered_ = false;  // over the present connection
+  GrowingTimeout connectTimeout_{simulation_.nodeTimer, 2};
+  oss::LeaderWatch watch_;
+  oss::LeaseRenewals renewals_{simulation_.timer};
   oss::SessionTable fences_;
   oss::SessionChecks checks_;
   std::unordered_set<uint64_t> validSessions_;  // stands for the open data connections

@@ -4,6 +4,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <set>
 #include <string>
 
 #include "process/start_number.h"
@@ -14,7 +15,9 @@ namespace trainfs::load {
 
 namespace {
 
-constexpr auto kChainReportInterval = 250 * kj::MILLISECONDS;  // as in oss/control/chain_agent.cc
+// Before a report is repeated, as in src/oss/control/chain_agent.cc.
+constexpr kj::Duration kChainReportPause = 250 * kj::MILLISECONDS;
+constexpr kj::Duration kChainReportPauseMax = 2 * kj::SECONDS;
 constexpr std::chrono::milliseconds kMockResyncTime{200};
 
 constexpr Space kMockSpace{.totalBytes = 16'384 * kGiB,
@@ -112,11 +115,16 @@ bool MockOst::finishResyncs() {
 }
 
 kj::Promise<void> MockOst::sendReports(rpc::OstLease::Client client) {
-  for (;;) {
+  auto& timer = simulation_.nodeTimer;
+  std::set<ChainReport> sent;
+  auto pause = kChainReportPause;
+  for (auto repeatAt = timer.now();;) {
     const bool isResyncing = finishResyncs();
     auto woken = reported_.wait();
     const auto reports = board_->reports();
-    if (!reports.empty()) {
+    const bool hasNews =
+        std::ranges::any_of(reports, [&](const ChainReport& each) { return !sent.contains(each); });
+    if (hasNews || (!reports.empty() && timer.now() >= repeatAt)) {
       auto request = client.reportChainsRequest();
       auto list = request.initReports(reports.size());
       for (uint32_t i = 0; i < list.size(); ++i) {
@@ -126,9 +134,12 @@ kj::Promise<void> MockOst::sendReports(rpc::OstLease::Client client) {
         list[i].setSuspect(reports[i].suspect);
       }
       co_await request.send();
+      sent = std::set<ChainReport>(reports.begin(), reports.end());
+      pause = hasNews ? kChainReportPause : std::min(2 * pause, kChainReportPauseMax);
+      repeatAt = timer.now() + pause;
     }
-    if (isResyncing || !reports.empty())
-      woken = woken.exclusiveJoin(simulation_.nodeTimer.afterDelay(kChainReportInterval));
+    if (isResyncing) woken = woken.exclusiveJoin(timer.afterDelay(kChainReportPause));
+    if (!reports.empty()) woken = woken.exclusiveJoin(timer.atTime(repeatAt));
     co_await woken;
   }
 }

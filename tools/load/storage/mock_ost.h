@@ -42,6 +42,7 @@ class MockOst {
 
   bool isWanted = true;                        // false: a scenario has taken it down
   std::optional<rpc::OstLease::Client> lease;  // while it is registered
+  uint64_t numberAtMds = 0;                    // of that registration
 
  private:
   void apply(rpc::ChainUpdate::Reader update);
