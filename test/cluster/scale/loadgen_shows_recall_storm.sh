@@ -10,9 +10,11 @@
 . "$ROOT/test/lib/harness/upgrades.sh"
 need_release 896d7b4
 
-# A small cluster gets through every scenario with the old protocols.
-loadgen --build "$old_build" --clients 12 --osts 8 --idle 0 || fail "$(cat "$WORK/results")"
+# A small cluster gets through these scenarios with the old protocols.
+loadgen --build "$old_build" --clients 12 --osts 8 --idle 0 --epoch-files 240 \
+  --scenario idle,dataset,checkpoint,poll,ost-flap,failover,epoch,oss-read,unmount || fail "$(cat "$WORK/results")"
 results_show checkpoint "recall_calls > clients * clients / 2"
+results_show epoch "files_opened == 240"
 results_show unmount "fence_calls > 0"
 
 loadgen --build "$old_build" --clients 128 --osts 8 --scenario checkpoint --timeout 20 || true

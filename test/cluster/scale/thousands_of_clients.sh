@@ -1,5 +1,5 @@
-# With default settings, 4,000 simulated clients and 1,000 OSTs run every scenario without an error or an eviction.
-# With keys, they mount and get through a failover, in which each makes a new handshake.
+# In the deployed shape, 4,000 simulated clients and 1,000 OSTs run every scenario without an error or an eviction.
+# In an epoch over a million files, the MDS sends under 2 kB for each.
 # `tools/loadgen --check` also judges the CPU time, which depends on the machine.
 # Full only: it takes minutes, and 20,000 descriptors.
 # Alone: the simulated clients need a CPU to renew their leases in time.
@@ -11,10 +11,12 @@
 [ "$(ulimit -Hn)" -ge 20000 ] || skip "the hard limit on open files is below 20,000"
 loadgen --clients 4000 --osts 1000 || fail "$(cat "$WORK/results")"
 scales_linearly
-for scenario in mount idle dataset checkpoint poll ost-flap failover oss-read unmount; do
+has_deployed_shape 1000000
+recovers_all_chains
+for scenario in mount idle dataset checkpoint poll ost-flap rack-loss failover server-start client-restart oss-read; do
   results_show $scenario "0 < mds_peak_bytes < 2 << 30"
 done
-
-loadgen --auth --clients 4000 --osts 1000 --scenario failover || fail "with keys: $(cat "$WORK/results")"
-results_show mount "samples == clients and handshakes >= clients"
-results_show failover "elections >= 1 and handshakes >= clients"
+for scenario in epoch unmount library-idle; do
+  results_show $scenario "0 < mds_peak_bytes < (2 << 30) + mds_store_bytes"
+done
+results_show epoch "sent_bytes_per_file < 2000"

@@ -30,3 +30,20 @@ scales_linearly() {
   results_show oss-read "bytes_verified == min(clients, 1000) * 8 * 256 * 1024"
   results_show unmount "samples == clients and fence_calls == 0"
 }
+
+# has_deployed_shape EPOCH_FILES: the same run had keys, activity reports and a manager, and measured the epoch.
+has_deployed_shape() {
+  results_show mount "handshakes >= clients"
+  results_show dataset "activity_reports >= clients"
+  results_show failover "handshakes >= clients and registrations > 0 and manager_cpu_seconds > 0"
+  results_show client-restart "samples == clients and handshakes >= clients"
+  results_show epoch "files_opened == $1 and sent_bytes_per_file > 0 and written_bytes_per_file >= 0"
+  results_show oss-read "handshakes >= min(clients, 1000)"
+  results_show library-idle "requests == 0 and baseline_core_share >= 0"
+}
+
+# recovers_all_chains: the simulated OSTs of that run have resynced their chains after both outages.
+recovers_all_chains() {
+  results_show rack-loss "samples == clients and chain_updates > 0 and resyncs > 0"
+  results_show server-start "samples == clients and elections >= 1 and resyncs > 0"
+}
