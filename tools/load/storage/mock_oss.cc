@@ -189,7 +189,8 @@ kj::Promise<bool> MockOss::admit(uint32_t ost, SessionId session, uint32_t epoch
 std::optional<rpc::OstLease::Client> MockOss::leaseOf(uint32_t ost) {
   auto& lease = at(ost).lease;
   if (!lease) return std::nullopt;
-  return *lease;
+  rpc::OstLease::Client& client = *lease;  // only a mutable capability can be copied
+  return client;
 }
 
 void MockOss::fence(uint64_t session, uint32_t epoch) {
