@@ -3,6 +3,7 @@
 #include <kj/exception.h>
 
 #include <cstdio>
+#include <filesystem>
 #include <stdexcept>
 
 #include "auth/audit.h"
@@ -16,6 +17,7 @@
 #include "mds/roles.h"
 #include "mds/server/admission/connection_limit.h"
 #include "mds/server/keys/keyring_sync.h"
+#include "mds/state/store/map_size.h"
 #include "process/lmdb_file.h"
 #include "process/target_devices.h"
 #include "trainfs/base/config.h"
@@ -33,7 +35,7 @@ struct Config {
   uint32_t clientTermSeconds = 10, ostTermSeconds = 10, silenceSeconds = 60;
   uint32_t connectionsMax = 0, sessionsMax = 65536;
   uint32_t delegationThousands = 8000;
-  uint32_t mapGigabytes = 1024;
+  uint32_t mapGigabytes = 0;
   uint32_t reserveMegabytes = 64;
   uint32_t changelogThousands = 10000, changelogIdleDays = 30;
   std::string metricsListen, keyFile, auditLog, restoreFile;
@@ -69,7 +71,7 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("max-delegations", config.delegationThousands,
               "maximum number of directory delegations per MDT, in thousands", 1, 1000000);
   options.add("map-size", config.mapGigabytes,
-              "maximum size of the metadata store in GiB (reserved as address space)", 1, 16384,
+              "maximum size of the metadata store in GiB (0: it grows as needed)", 0, 16384,
               ValueUnit::kGibibytes);
   options.add("reserve", config.reserveMegabytes,
               "disk space in MiB reserved for the metadata store; with less free space, only "
@@ -142,6 +144,16 @@ void requireTogether(const MdtConfig& one, const MdtConfig& other) {
                              ": each replica of an MDT needs its own server");
 }
 
+void chooseMapSizes(std::vector<MdtConfig>& mdts) {
+  const uint64_t addressBytes = freeAddressBytes();
+  for (auto& mdt : mdts) {
+    std::error_code error;  // opening the store reports it
+    const uint64_t fileBytes = std::filesystem::file_size(mdt.directory + "/mdt/data.mdb", error);
+    mdt.journal.store.mapBytes =
+        automaticMapBytes(addressBytes, mdts.size(), error ? 0 : fileBytes);
+  }
+}
+
 std::vector<MdtConfig> loadMdts(const Config& config, const TargetDevices& devices) {
   HostPort at;
   parseListenAddress(config.listen, kDefaultMdsPort, at);
@@ -156,6 +168,7 @@ std::vector<MdtConfig> loadMdts(const Config& config, const TargetDevices& devic
     mdts.push_back(std::move(mdt));
     if (at.port != 0) ++at.port;
   }
+  if (config.mapGigabytes == 0) chooseMapSizes(mdts);
   return mdts;
 }
 

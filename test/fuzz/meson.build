@@ -22,6 +22,7 @@ fuzz_targets = {
   'mount_options': fuse_support_dep,
   'consensus': mds_core_dep,
   'map_update': [rpc, base],
+  'lmdb_tree': mds_core_dep,
   'mds_checkpoint': mds_core_dep,
   'mds_identity': mds_core_dep,
   'mds_log': mds_core_dep,

@@ -45,6 +45,9 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   options.syncedCommits = false;
   if (last) options.meta = last->meta;
   store_ = LmdbStore::open(directory_, options);
+  if (!store_->knowsMemory())
+    spdlog::warn("cannot find out which pages of {} are in memory, so a slow disk can delay all "
+                 "requests; allow the system call mincore", directory_);
   pin_ = store_->pin();  // before anything is written
   auto applied = appliedCount(pin_->view());
   KJ_REQUIRE(last.has_value() || applied == 0, "the checkpoint of this metadata store is missing",

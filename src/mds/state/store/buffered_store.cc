@@ -27,7 +27,9 @@ class BufferedStore::Snapshot final : public View {
   // The store's mutex_ or writing_ held. What is below may have all of the buffer already, and
   // nothing later.
   Snapshot(BufferedStore& store, WriteBuffer::Version version)
-      : below_(store.below_.snapshot()), buffer_(store.buffer_), version_(version) {}
+      : Snapshot(store.below_.snapshot(), store, version) {}
+  Snapshot(std::unique_ptr<View> below, BufferedStore& store, WriteBuffer::Version version)
+      : below_(std::move(below)), buffer_(store.buffer_), version_(version) {}
 
   std::optional<std::string_view> get(std::string_view key) const override {
     return buffer_->get(*below_, version_, key);
@@ -60,14 +62,19 @@ class BufferedStore::Transaction final : public Txn {
     view_->scan(from, prefix, visit);
   }
   void put(std::string_view key, std::string_view value) override {
+    store_.changes_.record(key);
     store_.buffer_->set(key, value, version_);
   }
-  void erase(std::string_view key) override { store_.buffer_->set(key, std::nullopt, version_); }
+  void erase(std::string_view key) override {
+    store_.changes_.record(key);
+    store_.buffer_->set(key, std::nullopt, version_);
+  }
   void commit() override {
     view_.reset();
     auto writing = std::move(writing_);
     std::lock_guard lock(store_.mutex_);
     store_.committed_ = version_;
+    store_.changes_.commit();
   }
 
  private:
@@ -81,6 +88,13 @@ std::unique_ptr<View> BufferedStore::snapshot() {
   std::lock_guard lock(mutex_);
   if (committed_ == 0) return below_.snapshot();
   return std::make_unique<Snapshot>(*this, committed_);
+}
+
+std::unique_ptr<View> BufferedStore::snapshotInMemory() {
+  std::lock_guard lock(mutex_);
+  auto below = below_.snapshotInMemory();
+  if (committed_ == 0) return below;
+  return std::make_unique<Snapshot>(std::move(below), *this, committed_);
 }
 
 // A writeDown() that is in progress may save nothing for it, but writes only keys that the buffer

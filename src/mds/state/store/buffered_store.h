@@ -8,6 +8,7 @@
 #include <mutex>
 #include <vector>
 
+#include "mds/state/store/recent_changes.h"
 #include "mds/state/store/saved_values.h"
 #include "mds/state/store/store.h"
 #include "mds/state/store/write_buffer.h"
@@ -26,6 +27,8 @@ class BufferedStore final : public Store {
       : below_(below), roomBytes_(roomBytes), saving_(std::move(saving)) {}
 
   std::unique_ptr<View> snapshot() override;
+  std::unique_ptr<View> snapshotInMemory() override;
+  const RecentChanges* recentChanges() const override { return &changes_; }
   // It holds no snapshot of the store below, and must not outlive this store.
   std::unique_ptr<LongSnapshot> longSnapshot() override;
   // Throws kj::Exception of type OVERLOADED while the buffer is full and the store below is, too.
@@ -49,6 +52,7 @@ class BufferedStore final : public Store {
   Store& below_;
   const uint64_t roomBytes_;
   const SavedValuesOptions saving_;
+  RecentChanges changes_;
   std::mutex writing_;  // held by a transaction, and while the buffer is written down
   std::mutex mutex_;    // over what follows; who changes it has both
   std::shared_ptr<WriteBuffer> buffer_ = std::make_shared<WriteBuffer>();

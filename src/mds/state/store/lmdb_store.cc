@@ -9,11 +9,13 @@
 #include <cstring>
 #include <mutex>
 #include <set>
+#include <thread>
 #include <vector>
 
 #include "mds/base/durable_files.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
+#include "mds/state/store/lmdb_memory.h"
 #include "mds/state/store/lmdb_room.h"
 #include "process/lmdb_file.h"
 #include "process/lmdb_pages.h"
@@ -30,6 +32,7 @@ struct LmdbStore::Environment {
   std::mutex commitMutex;     // held while a commit may write a meta page; also over pinned
   std::set<uint64_t> pinned;  // transactions
   std::unique_ptr<LmdbRoom> room;
+  std::unique_ptr<LmdbMemory> memory;  // null: the store was opened before it was formatted
   size_t idleMax = 0;
   std::mutex idleMutex;
   std::vector<MDB_txn*> idle;  // reset read transactions; by idleMutex
@@ -129,6 +132,27 @@ class Snapshot final : public LmdbView<View> {
     txn_ = beginRead(environment);
   }
   ~Snapshot() override { endRead(environment_, txn_); }
+};
+
+class SnapshotInMemory final : public View {
+ public:
+  explicit SnapshotInMemory(Environment& environment)
+      : environment_(environment), txn_(beginRead(environment)),
+        tree_(environment.memory->treeOf(txn_)) {}
+  ~SnapshotInMemory() override { endRead(environment_, txn_); }
+
+  bool hasTree() const { return tree_.has_value(); }
+  std::optional<std::string_view> get(std::string_view key) const override {
+    return tree_->get(key);
+  }
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    tree_->scan(from, prefix, visit);
+  }
+
+ private:
+  Environment& environment_;
+  MDB_txn* const txn_;
+  const std::optional<LmdbTree> tree_;
 };
 
 // LMDB keeps two meta pages, the first two of its file, and the transaction of number n writes page
@@ -298,6 +322,10 @@ std::unique_ptr<LmdbStore> LmdbStore::open(const std::string& directory, const O
   std::unique_ptr<LmdbStore> store(new LmdbStore(std::move(environment)));
   auto view = store->snapshot();
   if (!options.create || view->get(kFormatVersionKey)) requireFormat(*view, directory);
+  if (const auto version = view->get(kFormatVersionKey)) {
+    auto& opened = *store->environment_;
+    opened.memory = std::make_unique<LmdbMemory>(opened.env, opened.pageBytes, version->data());
+  }
   return store;
 }
 
@@ -307,6 +335,15 @@ LmdbStore::~LmdbStore() = default;
 
 std::unique_ptr<View> LmdbStore::snapshot() {
   return std::make_unique<Snapshot>(*environment_);
+}
+std::unique_ptr<View> LmdbStore::snapshotInMemory() {
+  if (!knowsMemory()) return snapshot();
+  if (!environment_->memory->hasMetaPages()) throw NotInMemory();
+  for (;; std::this_thread::yield())  // until no commit is in progress
+    if (auto view = std::make_unique<SnapshotInMemory>(*environment_); view->hasTree()) return view;
+}
+bool LmdbStore::knowsMemory() const {
+  return environment_->memory != nullptr && environment_->memory->isUsable();
 }
 std::unique_ptr<Txn> LmdbStore::begin() {
   return std::make_unique<WriteTxn>(*environment_);

@@ -18,7 +18,7 @@ inline constexpr uint64_t kTiB = 1024 * kGiB;
 
 struct LmdbOptions {
   // The most that the store can grow to. Address space, which costs nothing until it is used: the
-  // file grows with what is in it, and the map never has to.
+  // file grows with what is in it, and the map never has to. See map_size.h.
   uint64_t mapBytes = kTiB;
   // Disk kept for the store ahead of its growth, see makeRoom().
   uint64_t reserveBytes = 64 * kMiB;
@@ -52,6 +52,9 @@ class LmdbStore final : public Store {
 
   // Throws kj::Exception of type OVERLOADED when snapshotsMax are out.
   std::unique_ptr<View> snapshot() override;
+  std::unique_ptr<View> snapshotInMemory() override;
+  // False: snapshotInMemory() cannot tell which pages are in memory, and may wait for the disk.
+  bool knowsMemory() const;
   // put() throws kj::Exception, type OVERLOADED, when the map is full: drop the transaction, the
   // store goes on without it.
   std::unique_ptr<Txn> begin() override;

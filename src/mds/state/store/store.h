@@ -5,6 +5,7 @@
 #include <kj/exception.h>
 
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,6 +14,8 @@
 #include <vector>
 
 namespace trainfs::mds {
+
+class RecentChanges;
 
 // A consistent view. Used by one thread at a time. Views returned stay valid until the view's next
 // change (Txn) or its end (snapshot).
@@ -88,6 +91,9 @@ class StoreBroken final : public kj::Exception {
   explicit StoreBroken(kj::Exception&& what) : kj::Exception(kj::mv(what)) {}
 };
 
+// A view from Store::snapshotInMemory() would have to wait for the disk.
+struct NotInMemory final : std::exception {};
+
 // Shows another view, which may be replaced between calls.
 struct ForwardingView final : View {
   std::optional<std::string_view> get(std::string_view key) const override {
@@ -127,6 +133,10 @@ class Store {
     held->view.target = snapshot();
     return held;
   }
+  // Any thread. It and its view throw NotInMemory instead of waiting for the disk.
+  virtual std::unique_ptr<View> snapshotInMemory() { return snapshot(); }
+  // Null: the store does not record them.
+  virtual const RecentChanges* recentChanges() const { return nullptr; }
   // The writer asks before it takes on more.
   virtual Room makeRoom() { return Room::kPlenty; }
   // By how much it may grow and still have plenty, as makeRoom() found last. Not beside that.

@@ -1,0 +1,176 @@
+#include "mds/state/store/lmdb_tree.h"
+
+#include <array>
+#include <cstring>
+
+namespace trainfs::mds {
+namespace {
+
+// MDB_page and MDB_node. The header of a page is followed by the offsets of its nodes.
+struct TreePageHeader {
+  uint64_t number;
+  uint16_t pad, flags, offsetsEnd, nodesBegin;
+};
+struct TreeNodeHeader {
+  uint16_t low, high;  // of the child's number or the value's size
+  uint16_t flags;      // in a branch: bits 32 to 47 of the child's number
+  uint16_t keyBytes;
+};
+static_assert(sizeof(TreePageHeader) == 16 && sizeof(TreeNodeHeader) == 8);
+
+constexpr uint16_t kTreePageKindMask = 0x6f, kTreeBranch = 1, kTreeLeaf = 2;
+constexpr uint16_t kTreeValueOverflows = 1;  // the node has the number of the value's first page
+constexpr size_t kTreeDepthMax = 32;
+
+std::string_view treeSlice(std::string_view bytes, size_t offset, size_t length) {
+  if (offset > bytes.size() || length > bytes.size() - offset) throw NotInMemory();
+  return {bytes.data() + offset, length};
+}
+
+template <typename T>
+T treeField(std::string_view bytes, size_t offset) {
+  T value;
+  const auto field = treeSlice(bytes, offset, sizeof value);
+  std::memcpy(&value, field.data(), field.size());
+  return value;
+}
+
+}  // namespace
+
+// A branch or a leaf, with at least one node.
+class LmdbTree::Page {
+ public:
+  Page() = default;
+  Page(const LmdbTree& tree, uint64_t number) : bytes_(tree.touch(number, 1)) {
+    const auto header = treeField<TreePageHeader>(bytes_, 0);
+    const auto kind = header.flags & kTreePageKindMask;
+    if (header.number != number || (kind != kTreeBranch && kind != kTreeLeaf) ||
+        header.offsetsEnd < sizeof header + sizeof(uint16_t))
+      throw NotInMemory();
+    isLeaf_ = kind == kTreeLeaf;
+    size_ = (header.offsetsEnd - sizeof header) / sizeof(uint16_t);
+  }
+
+  bool isLeaf() const { return isLeaf_; }
+  size_t size() const { return size_; }
+
+  std::string_view key(size_t index) const {
+    const size_t at = offsetOf(index);
+    return treeSlice(bytes_, at + sizeof(TreeNodeHeader),
+                     treeField<TreeNodeHeader>(bytes_, at).keyBytes);
+  }
+
+  uint64_t child(size_t index) const {
+    const auto node = treeField<TreeNodeHeader>(bytes_, offsetOf(index));
+    return uint64_t{node.low} | uint64_t{node.high} << 16 | uint64_t{node.flags} << 32;
+  }
+
+  std::string_view value(const LmdbTree& tree, size_t index) const {
+    const size_t at = offsetOf(index);
+    const auto node = treeField<TreeNodeHeader>(bytes_, at);
+    const size_t length = size_t{node.low} | size_t{node.high} << 16;
+    const size_t afterKey = at + sizeof node + node.keyBytes;
+    if (node.flags == 0) return treeSlice(bytes_, afterKey, length);
+    if (node.flags != kTreeValueOverflows) throw NotInMemory();
+    const size_t pages = (sizeof(TreePageHeader) + length - 1) / tree.pageBytes_ + 1;
+    return treeSlice(tree.touch(treeField<uint64_t>(bytes_, afterKey), pages),
+                     sizeof(TreePageHeader), length);
+  }
+
+  // In a leaf, the first key that is not less than `wanted`, or size(). In a branch, the child that
+  // covers `wanted`; the first child has no key.
+  size_t find(std::string_view wanted) const {
+    size_t begin = isLeaf_ ? 0 : 1;
+    for (size_t end = size_; begin < end;) {
+      const size_t middle = begin + (end - begin) / 2;
+      const int order = key(middle).compare(wanted);
+      if (order == 0) return middle;
+      if (order < 0)
+        begin = middle + 1;
+      else
+        end = middle;
+    }
+    return isLeaf_ ? begin : begin - 1;
+  }
+
+ private:
+  size_t offsetOf(size_t index) const {
+    return treeField<uint16_t>(bytes_, sizeof(TreePageHeader) + index * sizeof(uint16_t));
+  }
+
+  std::string_view bytes_;
+  size_t size_ = 0;
+  bool isLeaf_ = false;
+};
+
+// The path from the root to a position in a leaf.
+class LmdbTree::Cursor {
+ public:
+  Cursor(const LmdbTree& tree, std::string_view key)
+      : tree_(tree), pagesLeft_(tree.file_.size() / tree.pageBytes_) {
+    for (uint64_t number = tree.root_;; number = last().page.child(last().index)) {
+      push(number);
+      last().index = last().page.find(key);
+      if (last().page.isLeaf()) break;
+    }
+  }
+
+  bool isPastLeaf() const { return last().index == last().page.size(); }
+  std::string_view key() const { return last().page.key(last().index); }
+  std::string_view value() const { return last().page.value(tree_, last().index); }
+  void advance() { ++last().index; }
+
+  // False at the end of the tree.
+  bool enterNextLeaf() {
+    while (last().index == last().page.size()) {
+      if (--depth_ == 0) return false;
+      ++last().index;
+    }
+    while (!last().page.isLeaf()) push(last().page.child(last().index));
+    return true;
+  }
+
+ private:
+  struct Level {
+    Page page;
+    size_t index = 0;
+  };
+
+  Level& last() { return path_[depth_ - 1]; }
+  const Level& last() const { return path_[depth_ - 1]; }
+  void push(uint64_t number) {
+    if (depth_ == path_.size() || pagesLeft_ == 0) throw NotInMemory();
+    --pagesLeft_;
+    path_[depth_] = {.page = Page(tree_, number)};
+    ++depth_;
+  }
+
+  const LmdbTree& tree_;
+  std::array<Level, kTreeDepthMax> path_;
+  size_t depth_ = 0;
+  uint64_t pagesLeft_;  // only a corrupt tree leads to a page twice
+};
+
+std::string_view LmdbTree::touch(uint64_t first, uint64_t count) const {
+  const uint64_t pages = file_.size() / pageBytes_;
+  if (first >= pages || count > pages - first) throw NotInMemory();
+  for (uint64_t page = first; page < first + count; ++page)
+    if (!mayTouch_(page)) throw NotInMemory();
+  return file_.substr(first * pageBytes_, count * pageBytes_);
+}
+
+std::optional<std::string_view> LmdbTree::get(std::string_view key) const {
+  if (root_ == kNoRoot) return std::nullopt;
+  const Cursor cursor(*this, key);
+  if (cursor.isPastLeaf() || cursor.key() != key) return std::nullopt;
+  return cursor.value();
+}
+
+void LmdbTree::scan(std::string_view from, std::string_view prefix, const Visit& visit) const {
+  if (root_ == kNoRoot) return;
+  for (Cursor cursor(*this, from); !cursor.isPastLeaf() || cursor.enterNextLeaf(); cursor.advance())
+    if (const auto key = cursor.key(); !key.starts_with(prefix) || !visit(key, cursor.value()))
+      return;
+}
+
+}  // namespace trainfs::mds
