@@ -27,6 +27,24 @@ void fillChainMetrics(MetricsPage& page, const std::string& mdt, const Statistic
                {{"mdt", mdt}}, statistics.chainTransitions.value());
 }
 
+void fillReaderMetrics(MetricsPage& page, const std::string& mdt, const ReaderStatistics& readers) {
+  auto inLane = [&](const char* lane, const Counter& count) {
+    page.counter("trainfs_mds_reader_reads_total",
+                 "Number of reads of the metadata store that reader threads have finished.",
+                 {{"mdt", mdt}, {"lane", lane}}, count.value());
+  };
+  inLane("memory", readers.inMemory);
+  inLane("disk", readers.onDisk);
+  page.counter("trainfs_mds_reads_repeated_total",
+               "Number of reads that the event loop repeated because of a concurrent mutation.",
+               {{"mdt", mdt}}, readers.repeated.value());
+  page.gauge("trainfs_mds_reads_waiting", "Number of reads that wait for the MDT's disk.",
+             {{"mdt", mdt}}, static_cast<double>(readers.waitingForDisk.value()));
+  page.counter("trainfs_mds_loop_major_faults_total",
+               "Number of page faults for which the event loop waited for a disk.", {{"mdt", mdt}},
+               readers.loopMajorFaults.value());
+}
+
 }  // namespace
 
 void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& statistics,
@@ -103,6 +121,7 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
   gauge("trainfs_mds_osts", "Number of OSTs that are not lost.", number(statistics.osts));
   gauge("trainfs_mds_osts_serving", "Number of OSTs that are up.", number(statistics.ostsServing));
   fillChainMetrics(page, mdt, statistics);
+  fillReaderMetrics(page, mdt, statistics.readers);
   gauge("trainfs_mdt_capacity_bytes", "Size of the MDT's file system.",
         static_cast<double>(space.totalBytes));
   gauge("trainfs_mdt_available_bytes", "Free space available to the MDT.",

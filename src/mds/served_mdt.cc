@@ -2,7 +2,9 @@
 
 #include <kj/debug.h>
 #include <kj/timer.h>
+#include <sched.h>
 
+#include <algorithm>
 #include <ctime>
 #include <random>
 #include <utility>
@@ -91,6 +93,14 @@ kj::Promise<void> yieldWhileDiskFails(Replica& replica, ReplicaId self, kj::Time
   }
 }
 
+// One CPU is left for the event loop. It could not encode the results of more threads.
+size_t readerThreadCount() {
+  constexpr int kThreadsMax = 8;
+  cpu_set_t cpus;
+  if (sched_getaffinity(0, sizeof cpus, &cpus) != 0) return kThreadsMax;
+  return std::clamp(CPU_COUNT(&cpus) - 1, 1, kThreadsMax);
+}
+
 ServerOptions serverOptions(const MdtConfig& mdt) {
   auto options = mdt.server;
   options.mgsNodes = MgsNodes(mdt.directory, mdt.target).all();
@@ -138,6 +148,8 @@ ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statisti
                      TellRole tellRole)
     : io_(io), mdt_(std::move(mdt)), statistics_(statistics), tellRole_(std::move(tellRole)) {
   mdt_.server.pollInput = [this] { return probe_.poll(); };
+  mdt_.server.readerThreads = readerThreadCount();
+  mdt_.server.lastPoll = [this] { return io_.provider->getTimer().now(); };
   auto& at = mdt_.listen;
   listener_ = listenAt(*io_.lowLevelProvider, at);
   at.port = static_cast<uint16_t>(listener_->getPort());

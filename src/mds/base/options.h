@@ -44,6 +44,10 @@ struct ServerOptions {
   // See LeaseClock. Empty: all time counts against clients, as tests with a manual clock need.
   std::function<kj::Promise<void>()> pollInput;
 
+  // See Readers::Options. Without threads the event loop does all reads, as simulations need.
+  size_t readerThreads = 0;
+  std::function<kj::TimePoint()> lastPoll;
+
   // A user of the changelog that has more records to clear, or has cleared none of what is there
   // for so long, is deregistered.
   uint64_t changelogRecordsMax = 10'000'000;

@@ -1,5 +1,5 @@
-// What a serving MDS counts. Written by its event loop, but for what its log's writer does; read by
-// any thread.
+// What a serving MDS counts. Written by its event loop, its log's writer and its reader threads;
+// read by any thread.
 #pragma once
 
 #include <array>
@@ -40,6 +40,14 @@ struct StorageTimers {
   Timer store;  // until it is applied
 };
 
+// Reads of the store that have left the event loop; see readers/readers.h.
+struct ReaderStatistics {
+  Counter inMemory, onDisk;  // finished in each lane
+  Counter repeated;          // by the loop, because the store had changed meanwhile
+  Gauge waitingForDisk;
+  Gauge loopMajorFaults;  // once a second
+};
+
 // Of the chain table. Each chain is in one of the first five states.
 template <typename Number>
 struct ChainNumbers {
@@ -56,6 +64,7 @@ struct Statistics {
   std::array<Timer, std::size(kCallNames)> calls;
   std::array<Timer, kChangesMax> changes;  // executes, by kind
   StorageTimers storage;
+  ReaderStatistics readers;
 
   // Once a second.
   Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;

@@ -21,7 +21,9 @@ TEST_CASE("a reply waits until the log confirms the leader, and stop() rejects i
   auto& scope = fixture.io.waitScope;
   UnconfirmedLog log;
   bool taskEnded = false;
-  Leadership leader(fixture.store, log, fixture.network.timer, fixture.statistics, fixture.options);
+  Readers readers(fixture.store, fixture.statistics.readers, {});
+  Leadership leader(fixture.store, readers, log, fixture.network.timer, fixture.statistics,
+                    fixture.options);
   leader.tasks().add(
       kj::Promise<void>(kj::NEVER_DONE).attach(kj::defer([&] { taskEnded = true; })));
   auto reply = leader.guard(kj::READY_NOW);

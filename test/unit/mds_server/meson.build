@@ -24,7 +24,7 @@ test('mds_server',
 # With the thread that writes the log, and the one that makes checkpoints.
 test('mds_log',
   executable('test_mds_log', 'consensus_test.cc', 'disk_recorder_test.cc', 'journal_test.cc',
-    'power_cut_test.cc', 'replica_test.cc', 'replicas_test.cc', 'fixture.cc',
+    'power_cut_test.cc', 'readers_test.cc', 'replica_test.cc', 'replicas_test.cc', 'fixture.cc',
     dependencies: [mds_server_dep, mem_store_dep, recorded_disk, reserved_port, catch2],
     override_options: test_options),
   suite: ['unit', 'memory', 'threads', 'xfs'], timeout: 120)

@@ -186,7 +186,14 @@ kj::Promise<Refusal> LostOsts::continueScan(Candidate candidate, rpc::OssControl
     if (parts_.timer.now() - start >= kScanTimePerCall)
       co_return Refusal{EBUSY, "marking the objects of the former target as lost"};
     scans_[candidate.index].lastCall = parts_.timer.now();
-    const auto objects = nextObjectsOn(candidate.index, *parts_.store.snapshot(), files);
+    auto scanPage = [index = candidate.index, files](const View& view) {
+      FileCursor next = files;
+      auto found = nextObjectsOn(index, view, next);
+      return std::pair(std::move(found), next);
+    };
+    const auto page = co_await parts_.readers.scan(scanPage);
+    const SizedObjects& objects = page.first;
+    files = page.second;
     try {
       co_await parts_.timer.timeoutAfter(kRecreateTimeout, recreate(control, objects));
     } catch (const kj::Exception& exception) {

@@ -13,6 +13,7 @@
 
 #include "mds/cluster/map/cluster_map.h"
 #include "mds/cluster/services/config_service.h"
+#include "mds/readers/readers.h"
 #include "mds/state/namespace/paged_scan.h"
 #include "mds/state/store/store.h"
 #include "oss.capnp.h"
@@ -27,6 +28,7 @@ class LostOsts {
     ConfigService& config;
     kj::Timer& timer;
     const ServerOptions& options;
+    Readers& readers;
   };
   explicit LostOsts(const Parts& parts);
 

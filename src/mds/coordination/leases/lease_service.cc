@@ -207,6 +207,7 @@ kj::Promise<void> LeaseService::send(std::shared_ptr<Session> session, std::vect
   }
   try {
     auto answer = co_await request.send();
+    if (auto turn = session->order.enter()) co_await *turn;
     if (session->attachment != attachment || session->ending) co_return;
     // An open that was told meanwhile may be missing from the list, so nothing is taken away.
     if (answer.getOpens().size() > kOpensPerSessionMax) co_return evict_(session, kTooManyOpens);

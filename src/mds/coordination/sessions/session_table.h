@@ -19,6 +19,7 @@
 #include "mds.capnp.h"
 #include "mds/base/condition.h"
 #include "mds/coordination/sessions/exit_watch.h"
+#include "mds/coordination/sessions/request_order.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/namespace.h"
 #include "trainfs/protocol/recall.h"
@@ -76,6 +77,7 @@ struct Session {
   kj::Maybe<rpc::ClientCallback::Client> callback;  // there while connected
 
   uint32_t requestsInFlight = 0;
+  RequestOrder order;
   uint32_t holdRequests = 0, batchesInLog = 0;  // see DirectoryHolds
   // After `lapsed`, `ending` or `reconciling` changed, a lapsed session was renewed, or the session
   // was erased.

@@ -12,6 +12,7 @@
 #include "mds/coordination/leases/lease_service.h"
 #include "mds/maintenance/drain/drain_fit.h"
 #include "mds/maintenance/drain/ost_scan.h"
+#include "mds/readers/readers.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
@@ -105,6 +106,7 @@ kj::Promise<DrainService::Scanned> DrainService::scan(Osts osts, uint64_t config
     const auto outcome = co_await parts_.commands.run(ReapedOp{kNoInode, 0});
     if (outcome.error != 0) co_return Scanned{{outcome.error, "it cannot write to its log"}};
   }
+  co_await parts_.readers.load([cursor](const View& view) { touchOstScan(view, cursor); });
   auto step = scanForOsts(*parts_.store.snapshot(), parts_.osts, osts, cursor);
   // An idle client would otherwise keep its reserved layouts.
   for (const InodeId directory : step.heldDirectories) parts_.leases.holds().recall(directory);

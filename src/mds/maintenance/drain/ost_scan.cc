@@ -124,6 +124,21 @@ ScanStep scanForOsts(const View& view, const OstTable& table, const std::set<uin
   return OstScan(table, osts).run(view, cursor);
 }
 
+void touchOstScan(const View& view, const std::string& cursor) {
+  ScanPage page({.skipsCorrupt = true});
+  const auto touch = [&](std::string_view key, std::string_view value) {
+    if (!key.starts_with(kInodesPrefix)) return;
+    if (const auto record = decodeInode(inodeOfKey(key), value); record.isRegular())
+      (void)isFurtherHolder(view, record.attributes.inode, decodeLayoutOf(record));
+  };
+  for (size_t kind = cursor.empty() ? 0 : kScanOrder.find(cursor[0]); kind < kScanOrder.size();
+       ++kind) {
+    const auto prefix = kScanOrder.substr(kind, 1);
+    const auto from = cursor.starts_with(prefix) ? std::string_view(cursor) : prefix;
+    if (!page.read(view, from, prefix, touch).empty()) return;
+  }
+}
+
 bool isScanCursor(const std::string& cursor) {
   return cursor.empty() ||
          (cursor.size() <= kNameBytesMax && kScanOrder.find(cursor[0]) != std::string_view::npos);

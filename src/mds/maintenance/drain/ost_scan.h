@@ -22,6 +22,8 @@ struct ScanStep {
 // an OST throughout, even if the layout passes from one kind of record to another meanwhile.
 ScanStep scanForOsts(const View& view, const OstTable& table, const std::set<uint32_t>& osts,
                      const std::string& cursor);
+// Reads the records of that step; see readers/touch.h.
+void touchOstScan(const View& view, const std::string& cursor);
 bool isScanCursor(const std::string& cursor);
 
 }  // namespace trainfs::mds

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "mds/maintenance/fsck/check_limits.h"
+#include "mds/readers/touch.h"
 #include "mds/state/namespace/directory.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -35,6 +36,8 @@ kj::Promise<NameCheck::Found> NameCheck::next() {
 
 kj::Promise<void> NameCheck::goOn(Found& found) {
   if (singles_.empty()) {
+    co_await parts_.readers.load(
+        [from = from_](const View& view) { touchRecords(view, from, kRecordsMax); });
     for (auto& [mdt, names] : nextNames()) co_await require(mdt, std::move(names), found);
   } else {
     auto inode = singles_.back();

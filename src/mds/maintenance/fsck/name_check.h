@@ -11,6 +11,7 @@
 
 #include "mds/coordination/multi_mdt/coordinator.h"
 #include "mds/coordination/multi_mdt/participant.h"
+#include "mds/readers/readers.h"
 #include "mds/state/store/store.h"
 
 namespace trainfs::mds {
@@ -24,6 +25,7 @@ class NameCheck {
     Coordinator& coordinator;
     Choices& choices;
     kj::Timer& timer;
+    Readers& readers;
   };
   NameCheck(Task task, const Parts& parts);
 

@@ -8,6 +8,7 @@
 #include "mds/cluster/services/reaper.h"
 #include "mds/coordination/sizes/glimpse.h"
 #include "mds/maintenance/fsck/check_limits.h"
+#include "mds/readers/touch.h"
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
@@ -90,10 +91,21 @@ std::string describe(const ObjectId& object) {
 
 }  // namespace
 
-ObjectCheck::ObjectCheck(Task task, Store& store, OstTable& osts, kj::Timer& timer,
-                         std::string fsname, PathOf pathOf)
+kj::Promise<void> loadOwners(Readers& readers, uint16_t mdt, capnp::List<capnp::Data>::Reader ids) {
+  std::vector<ObjectId> objects;
+  for (const auto id : ids) {
+    if (id.size() != kObjectIdBytes) continue;
+    const auto object = decodeObjectId(id.begin());
+    if (object.inode.birthMdt() == mdt) objects.push_back(object);
+  }
+  return readers.load([all = std::move(objects)](const View& view) { touchOwners(view, all); });
+}
+
+ObjectCheck::ObjectCheck(Task task, Store& store, Readers& readers, OstTable& osts,
+                         kj::Timer& timer, std::string fsname, PathOf pathOf)
     : task_(task),
       store_(store),
+      readers_(readers),
       osts_(osts),
       timer_(timer),
       fsname_(std::move(fsname)),
@@ -120,6 +132,7 @@ kj::Promise<void> ObjectCheck::goOn(Found& found) {
   if (!files_.isAtEnd()) {
     std::map<uint32_t, std::vector<Expected>> byOst;
     std::vector<Replicated> replicated;
+    co_await readers_.load([files = files_](const View& view) { touchFiles(view, files); });
     nextFiles(byOst, replicated);
     for (auto& [ost, objects] : byOst) co_await requireObjects(ost, objects, found);
     co_await requireReplicas(std::move(replicated), found);
@@ -224,6 +237,7 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
     auto request = control.listRequest();
     request.setPlace(from);
     auto list = co_await timer_.timeoutAfter(kOstCheckTimeout, request.send());
+    co_await loadOwners(readers_, mdt_, list.getObjects());
     Objects strays;
     {
       auto view = store_.snapshot();

@@ -13,18 +13,22 @@
 #include <vector>
 
 #include "mds/cluster/map/cluster_map.h"
+#include "mds/readers/readers.h"
 #include "mds/state/namespace/paged_scan.h"
 #include "mds/state/store/store.h"
 
 namespace trainfs::mds {
+
+// Loads the inodes of the objects in an OST's list that were created on the MDT `mdt`.
+kj::Promise<void> loadOwners(Readers& readers, uint16_t mdt, capnp::List<capnp::Data>::Reader ids);
 
 class ObjectCheck {
  public:
   enum class Task : uint8_t { kFind, kRemove };
   // The path of a file, empty if it has none; to be found by those who read of it.
   using PathOf = std::function<kj::Promise<std::string>(InodeId)>;
-  ObjectCheck(Task task, Store& store, OstTable& osts, kj::Timer& timer, std::string fsname,
-              PathOf pathOf);
+  ObjectCheck(Task task, Store& store, Readers& readers, OstTable& osts, kj::Timer& timer,
+              std::string fsname, PathOf pathOf);
 
   struct Found {
     std::vector<std::string> problems;
@@ -78,6 +82,7 @@ class ObjectCheck {
 
   const Task task_;
   Store& store_;
+  Readers& readers_;
   OstTable& osts_;
   kj::Timer& timer_;
   const std::string fsname_;

@@ -6,6 +6,7 @@
 #include "mds/cluster/services/reaper.h"
 #include "mds/coordination/sizes/glimpse.h"
 #include "mds/maintenance/fsck/check_limits.h"
+#include "mds/readers/touch.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/shares.h"
@@ -73,6 +74,7 @@ std::map<ChainId, RecoveryCheck::Expected> RecoveryCheck::nextFiles() {
 }
 
 kj::Promise<void> RecoveryCheck::examineFiles(Lines& lines) {
+  co_await parts_.readers.load([files = files_](const View& view) { touchFiles(view, files); });
   std::map<InodeId, bool> isGone;  // of the files that differ
   for (const auto& [chain, expected] : nextFiles()) {
     std::vector<Glimpse::Found> found(expected.objects.size());
@@ -107,10 +109,11 @@ kj::Promise<void> RecoveryCheck::examineOst(Lines& lines) {
     auto request = control.listRequest();
     request.setPlace(std::exchange(place_, 0));
     const auto list = co_await parts_.timer.timeoutAfter(kOstCheckTimeout, request.send());
+    const uint16_t mdt = mdtIndex(*parts_.store.snapshot());
+    co_await loadOwners(parts_.readers, mdt, list.getObjects());
     std::vector<ObjectId> unknown;
     {
       const auto view = parts_.store.snapshot();
-      const uint16_t mdt = mdtIndex(*view);
       for (const auto id : list.getObjects()) {
         // NOLINTNEXTLINE(bugprone-suspicious-semicolon): it is in the macro
         KJ_REQUIRE(id.size() == kObjectIdBytes, "OST returned a malformed object list");

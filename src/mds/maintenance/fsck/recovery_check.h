@@ -26,6 +26,7 @@ class RecoveryCheck {
     OstTable& osts;
     kj::Timer& timer;
     ObjectCheck::PathOf pathOf;
+    Readers& readers;
   };
   // `discards`: it destroys the objects that it reports as moved or newer.
   RecoveryCheck(Parts parts, bool discards);

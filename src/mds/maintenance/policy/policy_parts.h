@@ -16,6 +16,7 @@ class MdtTable;
 class OstTable;
 class OwnCommands;
 class Participant;
+class Readers;
 class Reaper;
 class SessionTable;
 class Store;
@@ -37,6 +38,7 @@ struct PolicyParts {
   kj::Timer& timer;
   const ServerOptions& options;
   kj::TaskSet& tasks;  // destroyed first; a task that fails stops the MDS
+  Readers& readers;
 };
 
 }  // namespace trainfs::mds

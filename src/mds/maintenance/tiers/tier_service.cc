@@ -2,11 +2,16 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 #include <utility>
 
 #include "mds/cluster/services/config_service.h"
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/maintenance/tiers/file_facts.h"
+#include "mds/readers/readers.h"
+#include "mds/readers/touch.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/paged_scan.h"
 #include "mds/state/namespace/shares.h"
@@ -19,6 +24,22 @@ namespace {
 
 constexpr size_t kLayoutBytesPerTierPage = 65'536 * sizeof(ChainId);
 constexpr kj::Duration kTrackingRetryDelay = 10 * kj::SECONDS;
+
+// Reads the records that readPage() needs; see readers/touch.h.
+void touchTierPage(const View& view, InodeId after, bool needsNames) {
+  ScanPage page({.recordsMax = kInodesPerTierPage, .skipsCorrupt = true});
+  std::set<InodeId> parents;
+  FileCursor(after).advance(view, page, [&](const InodeRecord& file) {
+    const InodeId inode = file.attributes.inode;
+    const Layout layout = decodeLayoutOf(file);
+    if (!striping::anyExists(layout) || isFurtherHolder(view, inode, layout)) return;
+    (void)pinOf(view, file);
+    (void)view.get(heatKey(inode));
+    (void)view.hasAny(byInodePrefix(Relation::kWriter, inode));
+    if (needsNames) (void)entryAt(view, {file.parent, EntryPlace::fromCookie(file.place)});
+    if (parents.insert(file.parent).second) touchPath(view, file.parent);
+  });
+}
 
 }  // namespace
 
@@ -112,6 +133,8 @@ TierService::Page TierService::readPage(InodeId after, std::vector<Way::Above>& 
 }
 
 kj::Promise<TierService::Page> TierService::scan(InodeId after) {
+  const bool needsNames = std::ranges::any_of(table_.rules().rules, &tiering::Rule::pin);
+  co_await parts_.readers.load([=](const View& view) { touchTierPage(view, after, needsNames); });
   std::vector<Way::Above> stale;
   auto page = readPage(after, stale);
   if (stale.empty()) co_return page;

@@ -4,6 +4,8 @@
 
 #include "mds/cluster/services/own_commands.h"
 #include "mds/maintenance/policy/policy_parts.h"
+#include "mds/readers/readers.h"
+#include "mds/readers/touch.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
 #include "mds/state/namespace/inodes.h"
@@ -68,6 +70,9 @@ kj::Promise<void> unchargeOldSnapshots(PolicyParts parts) {
     for (size_t pages = 0; pages < kPagesPerCommandMax && op.inodes.empty() && !op.next.empty();
          ++pages) {
       co_await parts.timer.afterDelay(kPageDelay);
+      co_await parts.readers.load([first = op.next](const View& view) {
+        touchRecords(view, first, ScanPage::Rules{}.recordsMax);
+      });
       const auto visit = [&](std::string_view key, std::string_view value) {
         const auto inode = decodeInode(inodeOfKey(key), value).attributes;
         if (isSealedByAdministrator(inode) && (inode.flags & kUncharged) == 0)

@@ -7,6 +7,7 @@
 #include "mds/cluster/services/own_commands.h"
 #include "mds/cluster/services/reaper.h"
 #include "mds/coordination/leases/reserved_quota.h"
+#include "mds/readers/readers.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/names.h"
@@ -104,7 +105,14 @@ kj::Promise<Result<TreePage>> TreeService::run(SessionId session, TreeStep step,
   LeaseService::Claim claim(parts_.leases, kMdsItself);
   for (int attempts = 0; attempts < kTreeAttemptsMax;) {
     co_await awaitTurn();
-    auto plan = planTreeStep(*parts_.store.snapshot(), step, user, isBusy);
+    const auto makePlan = [&](const View& view) { return planTreeStep(view, step, user, isBusy); };
+    auto inMemory = parts_.readers.readInMemory(makePlan);
+    if (!inMemory) {
+      co_await parts_.readers.load([step, user](const View& view) {
+        (void)planTreeStep(view, step, user, [](InodeId /*inode*/) { return false; });
+      });
+    }
+    auto plan = inMemory ? *std::move(inMemory) : makePlan(*parts_.store.snapshot());
     if (!plan) co_return plan.error();
     const InodeId nearQuota = holdNearQuota(*parts_.store.snapshot(), parts_.leases.holds(),
                                             user.identity, plan->actions);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "mds/maintenance/tiers/tier_service.h"
+#include "mds/readers/touch.h"
 #include "mds/server/access/object_rules.h"
 #include "mds/server/access/read_rules.h"
 #include "mds/server/restricted/restricted_session.h"
@@ -102,7 +103,7 @@ kj::Promise<void> RestrictedSession::releaseMany(ReleaseManyContext context) {
 
 kj::Promise<void> RestrictedSession::read(ReadContext context) {
   const InodeId inode{context.getParams().getInode()};
-  return check({"read", inode, dataAllows(inode, auth::kGrantRead), setError(context)});
+  return checkRead({"read", inode, dataAllows(inode, auth::kGrantRead), setError(context)});
 }
 
 kj::Promise<void> RestrictedSession::instantiate(InstantiateContext context) {
@@ -145,6 +146,12 @@ kj::Promise<void> RestrictedSession::serveGrants(Inquiry& inquiry, GrantContext 
   auto grants = context.getResults().initGrants(inodes.size());
   auto objectGrants = context.getResults().initObjectGrants(accesses.size());
   if (!needsGrants()) co_return;
+  std::vector<InodeId> files;
+  for (const uint64_t inode : inodes) files.push_back({inode});
+  if (auto pages = leader_->readers.prefetch(touchInodes, files)) {
+    co_await *pages;
+    requireLive();
+  }
   std::vector<Verdict> verdicts(inodes.size());
   co_await decideEach(inquiry, inodes.size(), [&](size_t i) {
     const InodeId inode{inodes[i]};

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "mds/readers/touch.h"
 #include "mds/server/access/read_rules.h"
 #include "mds/server/service/relocation_services.h"
 
@@ -55,8 +56,16 @@ kj::Promise<void> RestrictedSession::check(Steps steps) {
   return leader_->guard(run(*arrived_, std::move(steps)));
 }
 
+kj::Promise<void> RestrictedSession::checkRead(Steps steps) {
+  steps.isRead = needsGrants();  // the rules for other keys do not read the store
+  return check(std::move(steps));
+}
+
 // Unless a check has to wait, the call reaches the ordinary server before this returns.
 kj::Promise<void> RestrictedSession::run(Arrival arrival, Steps steps) {
+  auto& readers = leader_->readers;
+  if (steps.isRead && !readers.isInMemory([&](const View& view) { touchInode(view, steps.inode); }))
+    co_await loadPath(steps.inode);
   Inquiry inquiry(rights_->service(), rights_->principal());
   const auto decide = [&] {
     return steps.rule ? inquiry.decide([&] { return steps.rule(inquiry); }) : Verdict{};
@@ -80,7 +89,11 @@ kj::Promise<void> RestrictedSession::run(Arrival arrival, Steps steps) {
     steps.refuse(rights_->refuse(steps.action, steps.inode, verdict));
     co_return;
   }
+  const uint64_t handOvers = readers.handOvers();
   co_await (steps.serve ? steps.serve(inquiry) : forward(arrival));
+  // A read that has left the event loop is newer than its check. The client sends it again.
+  if (steps.isRead && readers.handOvers() != handOvers && !decide().isAllowed())
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the permissions changed during the request"));
   if (!steps.finish || !needsGrants()) co_return;
   ReplyFilter filter(*rights_, inquiry);
   steps.finish(filter);
@@ -92,6 +105,15 @@ kj::Promise<void> RestrictedSession::wait(Inquiry& inquiry) {
   ++waitingChecks_;
   KJ_DEFER(--waitingChecks_);
   co_await inquiry.wait();
+}
+
+kj::Promise<void> RestrictedSession::loadPath(InodeId inode) {
+  if (waitingChecks_ >= kWaitingChecksMax)
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "too many pending access checks"));
+  ++waitingChecks_;
+  KJ_DEFER(--waitingChecks_);
+  if (auto pages = leader_->readers.prefetch(touchPath, inode)) co_await *pages;
+  requireLive();
 }
 
 kj::Promise<void> RestrictedSession::decideEach(Inquiry& inquiry, size_t count,
@@ -158,7 +180,7 @@ kj::Promise<void> RestrictedSession::lookup(LookupContext context) {
   const auto finish = [context](ReplyFilter& filter) mutable {
     if (context.getResults().hasNode()) filter.completeEntry(context.getResults().getNode());
   };
-  return check({"lookup", parent, rule, setError(context), finish});
+  return checkRead({"lookup", parent, rule, setError(context), finish});
 }
 
 // The key's directory is its own parent. The client asks for the attributes separately.
@@ -177,7 +199,7 @@ kj::Promise<void> RestrictedSession::lookupParent(LookupContext context) {
     encode(nodeElsewhere(*above, DT_DIR), context.getResults().initNode());
     return kj::READY_NOW;
   };
-  return check({"lookup", directory, rule, setError(context), nullptr, serve});
+  return checkRead({"lookup", directory, rule, setError(context), nullptr, serve});
 }
 
 // Without search permission, a listing has only the names, inode numbers and types, as on Linux.
@@ -196,7 +218,7 @@ kj::Promise<void> RestrictedSession::readdir(ReaddirContext context) {
     auto results = context.getResults();
     if (results.hasEntries()) filter.completeEntries(results.getEntries(), *isSearchable);
   };
-  return check({"readdir", directory, rule, setError(context), finish});
+  return checkRead({"readdir", directory, rule, setError(context), finish});
 }
 
 kj::Promise<void> RestrictedSession::names(NamesContext context) {
@@ -210,7 +232,7 @@ kj::Promise<void> RestrictedSession::names(NamesContext context) {
     return verdict.isAllowed() ? inquiry.reachByName(facts) : verdict;
   };
   const auto serve = [this, context](Inquiry& inquiry) { return serveNames(inquiry, context); };
-  return check({"names", inode, rule, setError(context), nullptr, serve});
+  return checkRead({"names", inode, rule, setError(context), nullptr, serve});
 }
 
 kj::Promise<void> RestrictedSession::serveNames(Inquiry& inquiry, NamesContext context) {
@@ -237,12 +259,12 @@ kj::Promise<void> RestrictedSession::serveNames(Inquiry& inquiry, NamesContext c
 kj::Promise<void> RestrictedSession::getattr(GetattrContext context) {
   if (!needsGrants()) return forward(*arrived_);
   const InodeId inode{context.getParams().getInode()};
-  return check({"getattr", inode, reachable(inode), setError(context), completeNode(context)});
+  return checkRead({"getattr", inode, reachable(inode), setError(context), completeNode(context)});
 }
 
 kj::Promise<void> RestrictedSession::readlink(ReadlinkContext context) {
   const InodeId inode{context.getParams().getInode()};
-  return check({"readlink", inode, reachable(inode), setError(context)});
+  return checkRead({"readlink", inode, reachable(inode), setError(context)});
 }
 
 kj::Promise<void> RestrictedSession::getxattr(GetxattrContext context) {
@@ -250,7 +272,7 @@ kj::Promise<void> RestrictedSession::getxattr(GetxattrContext context) {
   const auto rule = [inode, name = text(context.getParams().getName())](Inquiry& inquiry) {
     return checkGetxattr(inquiry, inode, name);
   };
-  return check({"getxattr", inode, rule, setError(context)});
+  return checkRead({"getxattr", inode, rule, setError(context)});
 }
 
 kj::Promise<void> RestrictedSession::listxattr(ListxattrContext context) {
@@ -258,7 +280,7 @@ kj::Promise<void> RestrictedSession::listxattr(ListxattrContext context) {
   const auto finish = [context](ReplyFilter& filter) mutable {
     filter.hideXattrs(context.getResults());
   };
-  return check({"listxattr", inode, reachable(inode), setError(context), finish});
+  return checkRead({"listxattr", inode, reachable(inode), setError(context), finish});
 }
 
 // The ordinary server ignores a project that the session has not seen. The client asks MDT0, which

@@ -89,6 +89,7 @@ class RestrictedSession final : public rpc::Session::Server {
     std::function<void(int error)> refuse;
     std::function<void(ReplyFilter&)> finish = nullptr;          // only if the key needs grants
     std::function<kj::Promise<void>(Inquiry&)> serve = nullptr;  // in place of the ordinary server
+    bool isRead = false;  // it changes nothing, so it may be overtaken and repeated
   };
 
   static std::function<void(int)> setError(auto context) {
@@ -105,8 +106,10 @@ class RestrictedSession final : public rpc::Session::Server {
   void requireLive() const;
   kj::Promise<void> forward(const Arrival& arrival);
   kj::Promise<void> check(Steps steps);
+  kj::Promise<void> checkRead(Steps steps);
   kj::Promise<void> run(Arrival arrival, Steps steps);
   kj::Promise<void> wait(Inquiry& inquiry);
+  kj::Promise<void> loadPath(InodeId inode);
   // Runs the rule for each of `count` items, until all are decided.
   kj::Promise<void> decideEach(Inquiry& inquiry, size_t count, std::function<Verdict(size_t)> rule);
   bool needsGrants() const { return rights_->principal().key().needsGrants(); }

@@ -32,6 +32,8 @@ Endpoint::Endpoint(const Network& network, Store& store, Replica& replica, const
       options(withKeyring(std::move(options))),
       statistics(statistics),
       store(store),
+      readers(store, statistics.readers,
+              {this->options.readerThreads, network.yield, this->options.lastPoll}),
       replica(replica),
       membership(network, replica, identity),
       connections(this->options, statistics, network.timer) {
@@ -43,6 +45,7 @@ void Endpoint::stop() {
   if (core != nullptr) core->stop();
   core = nullptr;
   membership.stop();
+  readers.stop();
   copied.clear();
   check = nullptr;
 }

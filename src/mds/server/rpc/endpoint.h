@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "mds/maintenance/fsck/running_check.h"
+#include "mds/readers/readers.h"
 #include "mds/replica/raft/membership.h"
 #include "mds/replica/raft/replica.h"
 #include "mds/server/admission/auth_status.h"
@@ -46,6 +47,7 @@ struct Endpoint {
   const ServerOptions options;
   Statistics& statistics;
   Store& store;
+  Readers readers;
   Replica& replica;
   Membership membership;
   ConnectionLimit connections;
@@ -60,7 +62,7 @@ struct Endpoint {
   std::map<ReplicaId, Caller> callers;
   ServerPeer::All serverPeers;
   // Snapshots that are being copied, by number. Null: the copy has reached its end.
-  std::map<uint64_t, std::unique_ptr<LongSnapshot>> copied;
+  std::map<uint64_t, std::shared_ptr<LongSnapshot>> copied;
   uint64_t copies = 0;  // begun
   std::unique_ptr<RunningCheck> check;
 };

@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <cstdlib>
@@ -193,6 +194,7 @@ kj::Promise<void> Server::followRole() {
     endpoint_->core = std::make_shared<Core>(
         Core::Parts{.network = network_,
                     .store = endpoint_->store,
+                    .readers = endpoint_->readers,
                     .log = replica,
                     .statistics = endpoint_->statistics,
                     .servers = [endpoint = endpoint_.get()] { return endpoint->replicas(); }},
@@ -215,6 +217,8 @@ void Server::publish() {
   figures.connections.set(connections.open);
   figures.connectionsLimit.set(connections.limit);
   figures.queuedMessages.set(scheduler_.queuedMessages());
+  if (rusage usage{}; getrusage(RUSAGE_THREAD, &usage) == 0)
+    figures.readers.loopMajorFaults.set(usage.ru_majflt);
   uint64_t executing = 0, serving = 0, sessions = 0, locks = 0, waits = 0, osts = 0;
   if (auto& core = endpoint_->core; core != nullptr) {
     for (auto& session : core->clients.sessions.watched()) executing += session->requestsInFlight;

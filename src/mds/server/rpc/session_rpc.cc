@@ -7,9 +7,11 @@
 #include "mds/maintenance/relocation/move_wire.h"
 #include "mds/maintenance/totals/totals_service.h"
 #include "mds/maintenance/trees/tree_service.h"
+#include "mds/readers/touch.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/restricted/restricted_session.h"
 #include "mds/server/rpc/activity_rpc.h"
+#include "mds/server/rpc/stored_reads.h"
 #include "mds/server/service/grant_era_service.h"
 #include "mds/server/service/relocation_services.h"
 #include "mds/state/accounting/project_space.h"
@@ -74,10 +76,19 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> grew(GrewContext context) override;
   kj::Promise<void> bufferWrites(BufferWritesContext context) override;
   kj::Promise<void> unlock(UnlockContext context) override;
-  kj::Promise<void> readlink(ReadlinkContext context) override;
-  kj::Promise<void> read(ReadContext context) override;
+  kj::Promise<void> readlink(ReadlinkContext context) override {
+    requireLive();
+    return orFinished(reads_.readlink(context));
+  }
+  kj::Promise<void> read(ReadContext context) override {
+    requireLive();
+    return orFinished(reads_.read(context));
+  }
   kj::Promise<void> getxattr(GetxattrContext context) override;
-  kj::Promise<void> listxattr(ListxattrContext context) override;
+  kj::Promise<void> listxattr(ListxattrContext context) override {
+    requireLive();
+    return orFinished(reads_.listxattr(context));
+  }
   kj::Promise<void> statfs(StatfsContext context) override;
   kj::Promise<void> renew(RenewContext context) override;
   kj::Promise<void> map(MapContext context) override;
@@ -170,6 +181,13 @@ class SessionRpc final : public rpc::Session::Server {
     callIsFinished_ = leader_->isConfirmed();
     return kj::READY_NOW;
   }
+  // For a request that changes state: see RequestOrder::enter() and Readers::prefetch().
+  auto awaitTurn(auto touch, const auto& subject) {
+    return session_->order.enter(leader_->readers.prefetch(touch, subject));
+  }
+  kj::Promise<void> orFinished(StoredReads::Pending pending) {
+    return pending ? *std::move(pending) : finished();
+  }
   void requireLive() const;
   // Encoded, or empty if the client has the present one.
   std::string newerPolicy(uint64_t knownVersion) const;
@@ -178,6 +196,7 @@ class SessionRpc final : public rpc::Session::Server {
 
   kj::Promise<void> runLookup(LookupContext context, kj::Own<InFlight> inFlight);
   kj::Promise<void> runGetattr(GetattrContext context, kj::Own<InFlight> inFlight);
+  kj::Promise<void> describeHeat(GetxattrContext context);
 
   // Ahead of the reply, for a client with a partial map.
   void sendChainsOf(const Node& node) {
@@ -224,6 +243,7 @@ class SessionRpc final : public rpc::Session::Server {
   std::shared_ptr<Session> session_;
   const uint64_t attachment_;
   uint32_t revocations_ = 0;  // pending; they take no slot
+  StoredReads reads_{leader_->readers, leader_->statistics};
   bool callIsFinished_ = false;
 };
 
@@ -264,6 +284,10 @@ kj::Promise<void> SessionRpc::execute(ExecuteContext context) {
   auto kind = std::min<size_t>(params.getOp().which(), Statistics::kChangesMax - 1);
   auto good = decode(params.getOp(), request);
   context.releaseParams();
+  if (auto turn = awaitTurn(touchOperation, request.op)) {
+    co_await *turn;
+    requireLive();
+  }
   ChangeReply reply{.error = good.errnoOrZero()};
   if (good) co_await operations_.execute(session_, std::move(request), reply);
   auto took = inFlight.took();
@@ -317,6 +341,10 @@ kj::Promise<void> SessionRpc::executeBatch(ExecuteBatchContext context) {
   KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
   BatchRequest request{params.getSlot(), params.getSequence(), decode(params.getChanges())};
   context.releaseParams();
+  if (auto turn = awaitTurn(touchBatch, request.changes)) {
+    co_await *turn;
+    requireLive();
+  }
   const auto reply = co_await operations_.executeBatch(session_, std::move(request));
   if (reply.error == ESTALE)
     service_.evict(session_, "it reused a request slot with an old sequence number");
@@ -400,6 +428,10 @@ kj::Promise<void> SessionRpc::open(OpenContext context) {
   InFlight inFlight(*this, Call::kOpen);
   auto params = context.getParams();
   OpenedFile file{{params.getInode()}, params.getWriting(), params.getExecuting()};
+  if (auto turn = awaitTurn(touchInode, file.inode)) {
+    co_await *turn;
+    requireLive();
+  }
   auto node = co_await operations_.open(session_, file);
   auto results = context.getResults(kAnswerSize);
   results.setShared(clients_.leases.openers().any(file.inode, session_->id));
@@ -408,7 +440,12 @@ kj::Promise<void> SessionRpc::open(OpenContext context) {
 
 kj::Promise<void> SessionRpc::release(ReleaseContext context) {
   InFlight inFlight(*this, Call::kRelease);
-  auto done = co_await operations_.release(session_, {context.getParams().getInode()});
+  const InodeId inode{context.getParams().getInode()};
+  if (auto turn = awaitTurn(touchInode, inode)) {
+    co_await *turn;
+    requireLive();
+  }
+  auto done = co_await operations_.release(session_, inode);
   finish(inFlight, done.errnoOrZero(), context.getResults(kAnswerSize));
 }
 
@@ -418,8 +455,11 @@ kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
   auto inodes = context.getParams().getInodes();
   KJ_REQUIRE(inodes.size() <= rpc::RELEASES_MAX, "too many releases in one request", inodes.size());
   std::vector<uint64_t> left;
-  for (uint64_t inode : inodes)
-    if (!operations_.releaseAtOnce(*session_, {inode})) left.push_back(inode);
+  for (uint64_t inode : inodes) {
+    const auto touch = [inode](const View& view) { touchInode(view, {inode}); };
+    const bool mustWait = !session_->order.isEmpty() || !leader_->readers.isInMemory(touch);
+    if (mustWait || !operations_.releaseAtOnce(*session_, {inode})) left.push_back(inode);
+  }
   auto results = context.getResults(kAnswerSize);
   results.setLeft(kj::arrayPtr(std::as_const(left).data(), left.size()));
   finish(timed, 0, results);
@@ -429,6 +469,10 @@ kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
 kj::Promise<void> SessionRpc::instantiate(InstantiateContext context) {
   InFlight inFlight(*this, Call::kInstantiate);
   auto params = context.getParams();
+  if (auto turn = awaitTurn(touchInode, InodeId{params.getInode()})) {
+    co_await *turn;
+    requireLive();
+  }
   auto node =
       co_await operations_.instantiate(session_, {params.getInode()}, params.getComponent());
   answer(inFlight, node, context.getResults(kAnswerSize));
@@ -511,47 +555,20 @@ kj::Promise<void> SessionRpc::testLock(TestLockContext context) {
   encodeLock(conflict->lock, results.initConflict());
 }
 
-kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
-  Timed timed(leader_->statistics, Call::kReadlink);
-  requireLive();
-  auto target = mds::readlink(*leader_->store.snapshot(), {context.getParams().getInode()});
-  auto results = context.getResults();
-  if (target) results.setTarget(bytes(*target));
-  finish(timed, target.errnoOrZero(), results);
-  return finished();
-}
-
-kj::Promise<void> SessionRpc::read(ReadContext context) {
-  Timed timed(leader_->statistics, Call::kRead);
-  requireLive();
-  auto data = mds::read(*leader_->store.snapshot(), {context.getParams().getInode()});
-  auto results = context.getResults();
-  if (data) results.setData(bytes(*data));
-  finish(timed, data.errnoOrZero(), results);
-  return finished();
-}
-
 kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
-  Timed timed(leader_->statistics, Call::kGetxattr);
   requireLive();
-  auto params = context.getParams();
-  auto value = operations_.getxattr({params.getInode()}, text(params.getName()));
+  if (text(context.getParams().getName()) == tiering::kHeatXattr) return describeHeat(context);
+  return orFinished(reads_.getxattr(context));
+}
+
+kj::Promise<void> SessionRpc::describeHeat(GetxattrContext context) {
+  InFlight inFlight(*this, Call::kGetxattr);
+  const InodeId inode{context.getParams().getInode()};
+  if (auto pages = leader_->readers.prefetch(touchPath, inode)) co_await *pages;
+  const auto value = relocation_.tiers.describeHeat(inode);
   auto results = context.getResults();
   if (value) results.setValue(bytes(*value));
-  finish(timed, value.errnoOrZero(), results);
-  return finished();
-}
-
-kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
-  Timed timed(leader_->statistics, Call::kListxattr);
-  requireLive();
-  auto names = mds::listxattr(*leader_->store.snapshot(), {context.getParams().getInode()});
-  auto results = context.getResults();
-  finish(timed, names.errnoOrZero(), results);
-  if (!names) return kj::READY_NOW;
-  auto list = results.initNames(names->size());
-  for (size_t i = 0; i < names->size(); ++i) list.set(i, (*names)[i].c_str());
-  return finished();
+  finish(inFlight, value.errnoOrZero(), results);
 }
 
 kj::Promise<void> SessionRpc::names(NamesContext context) {

@@ -42,7 +42,7 @@ ClusterServices::ClusterServices(Leadership& leader, OstTable& osts, SessionTabl
                                  const Servers& servers)
     : mdts(network, leader.store, commands, leader.options, servers),
       config(leader.store, commands, osts, mdts, leader.timer),
-      lostOsts({leader.store, osts, config, leader.timer, leader.options}),
+      lostOsts({leader.store, osts, config, leader.timer, leader.options, leader.readers}),
       chains({leader.store, commands, osts, leader.timer, leader.options, leader.statistics}),
       levels({network, leader.store, commands, osts, sessions, mdts}) {}
 
@@ -69,7 +69,8 @@ std::function<PeerMdt&(uint16_t)> CrossMdtServices::peerFinder(uint16_t ownIndex
 }
 
 Core::Core(const Parts& parts, ServerOptions options)
-    : leader(parts.store, parts.log, parts.network.timer, parts.statistics, std::move(options)),
+    : leader(parts.store, parts.readers, parts.log, parts.network.timer, parts.statistics,
+             std::move(options)),
       osts(*leader.store.snapshot(), leader.timer, leader.options),
       clients(leader, osts),
       mutations(leader, osts),
@@ -94,7 +95,8 @@ Core::Core(const Parts& parts, ServerOptions options)
            mutations.commands, clients.sessions,   clients.leases,       mutations.names,
            upkeep.glimpse,     upkeep.truncations, upkeep.recovery,      upkeep.reaper,
            cluster.mdts,       crossMdt.promised,  crossMdt.coordinator, crossMdt.participant,
-           leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks}),
+           leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks,
+           leader.readers}),
       trees(std::make_unique<TreeService>(policyParts(), leader.log, mutations.names,
                                           crossMdt.promised,
                                           [this] { operations.notePathChange(); })),
@@ -113,7 +115,8 @@ Core::~Core() noexcept(false) {
 PolicyParts Core::policyParts() {
   return {leader.store,   mutations.commands,   mutations.choices, osts,           cluster.config,
           cluster.chains, cluster.mdts,         clients.sessions,  clients.leases, upkeep.glimpse,
-          upkeep.reaper,  crossMdt.participant, leader.timer,      leader.options, leader.tasks()};
+          upkeep.reaper,  crossMdt.participant, leader.timer,      leader.options, leader.tasks(),
+          leader.readers};
 }
 
 void Core::connectServices() {

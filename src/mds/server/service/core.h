@@ -108,6 +108,7 @@ class Core final {
   struct Parts {
     const Network& network;  // to other MDTs
     Store& store;
+    Readers& readers;
     Log& log;
     Statistics& statistics;
     ClusterServices::Servers servers;

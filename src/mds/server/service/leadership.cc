@@ -10,9 +10,10 @@
 
 namespace trainfs::mds {
 
-Leadership::Leadership(Store& store, Log& log, kj::Timer& timer, Statistics& statistics,
-                       ServerOptions given)
+Leadership::Leadership(Store& store, Readers& readers, Log& log, kj::Timer& timer,
+                       Statistics& statistics, ServerOptions given)
     : store(store),
+      readers(readers),
       log(log),
       timer(timer),
       statistics(statistics),

@@ -11,6 +11,7 @@
 
 #include "mds/base/options.h"
 #include "mds/base/statistics.h"
+#include "mds/readers/readers.h"
 #include "mds/replica/log/log.h"
 #include "mds/state/store/store.h"
 
@@ -19,7 +20,8 @@ namespace trainfs::mds {
 class Leadership final : private kj::TaskSet::ErrorHandler {
  public:
   // The statistics must stay until the end, the others until stop().
-  Leadership(Store& store, Log& log, kj::Timer& timer, Statistics& statistics, ServerOptions given);
+  Leadership(Store& store, Readers& readers, Log& log, kj::Timer& timer, Statistics& statistics,
+             ServerOptions given);
 
   // Every RPC runs under this: stop() rejects it, and it touches nothing afterwards. Its reply
   // leaves when no other server can have replied with anything that this one does not know.
@@ -37,6 +39,7 @@ class Leadership final : private kj::TaskSet::ErrorHandler {
   bool isStopped() const { return stopped_; }
 
   Store& store;
+  Readers& readers;
   Log& log;
   kj::Timer& timer;
   Statistics& statistics;

@@ -24,6 +24,7 @@
 #include "mds/coordination/sessions/names_in_flight.h"
 #include "mds/coordination/sessions/session_table.h"
 #include "mds/coordination/sizes/size_recovery.h"
+#include "mds/readers/readers.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/names.h"
 #include "trainfs/base/timer.h"
@@ -115,6 +116,7 @@ class Operations {
     WritePauses& pauses;
     TierService& tiers;
     LockService& locks;
+    Readers& readers;
   };
   explicit Operations(const Parts& parts) : parts_(parts) {}
 
@@ -127,7 +129,7 @@ class Operations {
                                std::string_view name);
   kj::Promise<Result<Node>> getattr(std::shared_ptr<Session> session, InodeId inode,
                                     Size size = Size::kExact);
-  // The same without a coroutine, or nothing if the answer needs another server or client.
+  // The same without a coroutine, or nothing if the answer needs another server, client or thread.
   std::optional<LookedUp> lookupAtOnce(const Session& session, InodeId parent,
                                        std::string_view name);
   std::optional<Result<Node>> getattrAtOnce(const Session& session, InodeId inode);
@@ -149,7 +151,6 @@ class Operations {
                                                HoldRequest request);
   kj::Promise<BatchReply> executeBatch(std::shared_ptr<Session> session, BatchRequest request);
 
-  Result<std::string> getxattr(InodeId inode, std::string_view name);
   kj::Promise<Result<NamesPage>> names(InodeId inode, InodeId root, NameCursor after);
 
   // Counts the finished mutations that may have moved a directory or changed who can search it.
@@ -228,9 +229,17 @@ class Operations {
   // Notes in the node that the session may keep it, if it may. The directory: by which it came to
   // it, or else the first that names it.
   void lend(const Session& session, Node& node, InodeId directory = kNoInode, bool listed = false);
-  // These set `others` if the node's size still has to be settled.
-  LookedUp readEntry(const Session& session, InodeId parent, std::string_view name, bool& others);
-  Result<Node> readInode(const Session& session, InodeId inode, bool& others);
+  // What the store has in this turn of the event loop.
+  struct StoredNode {
+    Result<Node> node;
+    bool isWrittenByOthers = false;
+  };
+  // `view` must not be newer than `node`: a last report changes the size and removes its writer.
+  StoredNode withWriters(const View& view, const Session& session, Result<Node> node);
+  // These grant delegations, and set `others` if the node's size still has to be settled.
+  LookedUp grantEntry(const Session& session, InodeId parent, std::string_view name,
+                      StoredNode stored, bool& others);
+  Result<Node> grantInode(const Session& session, StoredNode stored, bool& others);
   bool hasManyWriters(InodeId inode) const;
   bool isOrphanOf(const Session& session, InodeId inode) const;
   // Whether the record may lag behind what somebody else has written.

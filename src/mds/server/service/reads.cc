@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "mds/maintenance/tiers/tier_service.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/operations.h"
 #include "mds/state/model/keys.h"
@@ -61,18 +60,23 @@ void Operations::lend(const Session& session, Node& node, InodeId directory, boo
   if (S_ISDIR(node.attributes.mode)) parts_.leases.table().noteSubdirectory(session.id, directory);
 }
 
-LookedUp Operations::readEntry(const Session& session, InodeId parent, std::string_view name,
-                               bool& others) {
-  auto view = parts_.store.snapshot();
-  LookedUp found{.node = mds::lookup(*view, parent, name)};
+Operations::StoredNode Operations::withWriters(const View& view, const Session& session,
+                                               Result<Node> node) {
+  const bool others = node && writtenByOthers(view, session.id, *node);
+  return {std::move(node), others};
+}
+
+LookedUp Operations::grantEntry(const Session& session, InodeId parent, std::string_view name,
+                                StoredNode stored, bool& others) {
+  others = false;
+  LookedUp found{.node = std::move(stored.node)};
   auto& node = found.node;
   // Other MDTs' directories may have names of it that have come or gone.
   if (node && parts_.participant.isUncertain(node->attributes.inode)) {
     node = nodeElsewhere(node->attributes.inode, IFTODT(node->attributes.mode));
     return found;
   }
-  others = node && writtenByOthers(*view, session.id, *node);
-  view = nullptr;
+  others = stored.isWrittenByOthers;
   if (node || node.error() == Errno(ENOENT))
     found.keepName = parts_.leases.keepName(session, parent, std::string(name), node.ok());
   if (node && !others) lend(session, *node, parent);
@@ -82,19 +86,30 @@ LookedUp Operations::readEntry(const Session& session, InodeId parent, std::stri
 std::optional<LookedUp> Operations::lookupAtOnce(const Session& session, InodeId parent,
                                                  std::string_view name) {
   if (parts_.promised.has(parent)) return std::nullopt;
+  auto stored = parts_.readers.readAtOnce([&](const View& view) {
+    return withWriters(view, session, mds::lookup(view, parent, name));
+  });
+  if (!stored) return std::nullopt;
   bool others = false;
-  auto found = readEntry(session, parent, name, others);
+  auto found = grantEntry(session, parent, name, *std::move(stored), others);
   if (others || holdAgainst(session.id, parent, found.node) != kNoInode) return std::nullopt;
   return found;
 }
 
 kj::Promise<LookedUp> Operations::lookup(std::shared_ptr<Session> session, InodeId parent,
                                          std::string_view name) {
+  Reading reading(parts_.readers, [parent, name = std::string(name)](const View& view) {
+    return mds::lookup(view, parent, name);
+  });
+  if (reading.isPending()) co_await reading.wait();
   bool others = false;
   LookedUp found{.node = Errno(ENOENT)};
   for (;;) {
     if (parts_.promised.has(parent)) co_await parts_.participant.certain(parent);
-    found = readEntry(*session, parent, name, others);
+    auto view = parts_.store.snapshot();
+    auto stored = withWriters(*view, *session, reading.take());
+    view = nullptr;
+    found = grantEntry(*session, parent, name, std::move(stored), others);
     const InodeId held = holdAgainst(session->id, parent, found.node);
     if (held == kNoInode) break;
     co_await parts_.leases.holds().returned(held);
@@ -104,25 +119,27 @@ kj::Promise<LookedUp> Operations::lookup(std::shared_ptr<Session> session, Inode
   co_return found;
 }
 
-Result<Node> Operations::readInode(const Session& session, InodeId inode, bool& others) {
-  auto view = parts_.store.snapshot();
-  auto node = loadNode(*view, inode);
-  others = node && writtenByOthers(*view, session.id, *node);
-  view = nullptr;
-  if (node && !others) lend(session, *node);
-  return node;
+Result<Node> Operations::grantInode(const Session& session, StoredNode stored, bool& others) {
+  others = stored.isWrittenByOthers;
+  if (stored.node && !others) lend(session, *stored.node);
+  return std::move(stored.node);
 }
 
 std::optional<Result<Node>> Operations::getattrAtOnce(const Session& session, InodeId inode) {
   if (parts_.promised.has(inode)) return std::nullopt;
+  auto stored = parts_.readers.readAtOnce(
+      [&](const View& view) { return withWriters(view, session, loadNode(view, inode)); });
+  if (!stored) return std::nullopt;
   bool others = false;
-  auto node = readInode(session, inode, others);
+  auto node = grantInode(session, *std::move(stored), others);
   if (others || holdAgainst(session.id, inode, node) != kNoInode) return std::nullopt;
   return std::optional<Result<Node>>(std::in_place, std::move(node));
 }
 
 kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, InodeId inode,
                                               Size size) {
+  Reading reading(parts_.readers, [inode](const View& view) { return loadNode(view, inode); });
+  if (reading.isPending()) co_await reading.wait();
   for (;;) {
     if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
     const InodeId held = holdAgainst(session->id, inode);
@@ -130,7 +147,9 @@ kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, 
     co_await parts_.leases.holds().returned(held);
   }
   bool others = false;
-  auto node = readInode(*session, inode, others);
+  auto view = parts_.store.snapshot();
+  auto node = grantInode(*session, withWriters(*view, *session, reading.take()), others);
+  view = nullptr;
   if (others) {
     if (auto settled = co_await settle(session->id, *node, size); !settled)
       co_return settled.error();
@@ -149,13 +168,17 @@ kj::Promise<Result<Node>> Operations::sizeOf(InodeId inode) {
 kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> session, InodeId inode,
                                                  uint64_t cookie, uint32_t entriesMax,
                                                  Listed listed, bool mayOmitSnapshots) {
+  Reading reading(parts_.readers, [=](const View& view) {
+    return mds::readdir(view, inode, cookie, entriesMax, listed, mayOmitSnapshots);
+  });
+  if (reading.isPending()) co_await reading.wait();
   for (;;) {
     if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
     if (!parts_.leases.holds().isHeldByOther(session->id, inode)) break;
     co_await parts_.leases.holds().returned(inode);
   }
-  auto view = parts_.store.snapshot();
-  auto page = mds::readdir(*view, inode, cookie, entriesMax, listed, mayOmitSnapshots);
+  auto view = parts_.store.snapshot();  // before the page; see withWriters()
+  auto page = reading.take();
   if (!page) co_return page;
   std::vector<Node*> unsettled;
   page->keepNames = parts_.leases.keepNames(*session, inode);
@@ -179,13 +202,11 @@ kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> sessio
   co_return page;
 }
 
-Result<std::string> Operations::getxattr(InodeId inode, std::string_view name) {
-  if (name == tiering::kHeatXattr) return parts_.tiers.describeHeat(inode);
-  return mds::getxattr(*parts_.store.snapshot(), inode, name);
-}
-
 kj::Promise<Result<NamesPage>> Operations::names(InodeId inode, InodeId root, NameCursor after) {
-  auto found = namesOf(*parts_.store.snapshot(), inode, root, after);
+  Reading reading(parts_.readers,
+                  [=](const View& view) { return namesOf(view, inode, root, after); });
+  if (reading.isPending()) co_await reading.wait();
+  auto found = reading.take();
   if (!found) co_return found.error();
   auto page = std::move(found->page);
   auto names = std::exchange(page.names, {});

@@ -1,5 +1,6 @@
 // Scans of the whole store, in pages that are short enough for the event loop, which does nothing
-// else while it reads one. Each page may use a new snapshot. Objects belong to one thread.
+// else while it reads one. A reader thread first loads the page, or reads it in the loop's place.
+// Each page may use a new snapshot. Objects belong to one thread.
 #pragma once
 
 #include <cstdint>

@@ -164,21 +164,21 @@ rpc::Check::Client makeStoreMend(std::shared_ptr<Endpoint> endpoint) {
 rpc::Check::Client makeObjectCheck(const std::shared_ptr<Core>& core, ObjectCheck::Task task) {
   auto& leader = core->leader;
   return kj::heap<SteppedCheckRpc<ObjectCheck, &ObjectCheck::Found::objects>>(
-      leaderOf(core), task, leader.store, core->osts, leader.timer, leader.fsname,
+      leaderOf(core), task, leader.store, leader.readers, core->osts, leader.timer, leader.fsname,
       pathFinder(core->operations));
 }
 
 rpc::Check::Client makeNameCheck(const std::shared_ptr<Core>& core, NameCheck::Task task) {
   const NameCheck::Parts parts{core->leader.store, core->crossMdt.participant,
                                core->crossMdt.coordinator, core->mutations.choices,
-                               core->leader.timer};
+                               core->leader.timer, core->leader.readers};
   return kj::heap<SteppedCheckRpc<NameCheck, &NameCheck::Found::names>>(leaderOf(core), task,
                                                                         parts);
 }
 
 rpc::Check::Client makeRecoveryCheck(const std::shared_ptr<Core>& core, bool discards) {
   const RecoveryCheck::Parts parts{core->leader.store, core->osts, core->leader.timer,
-                                   pathFinder(core->operations)};
+                                   pathFinder(core->operations), core->leader.readers};
   return kj::heap<SteppedCheckRpc<RecoveryCheck, &ObjectCheck::Found::objects>>(leaderOf(core),
                                                                                 parts, discards);
 }

@@ -84,10 +84,12 @@ class ManagerRpc final : public LeaderRpc<rpc::ManagerService> {
     KJ_REQUIRE(params.getOsts().size() <= kSingleOstChains, "too many OSTs");
     std::set<uint32_t> osts;
     for (const uint32_t ost : params.getOsts()) osts.insert(ost);
-    encodeStep(scanInodesOnOsts(*leader_->store.snapshot(), {params.getAfter()}, osts,
-                                params.getSumChains()),
-               context.getResults());
-    return kj::READY_NOW;
+    auto scan = [after = InodeId{params.getAfter()}, osts = std::move(osts),
+                 sumChains = params.getSumChains()](const View& view) {
+      return scanInodesOnOsts(view, after, osts, sumChains);
+    };
+    const auto step = co_await leader_->readers.scan(std::move(scan));
+    encodeStep(step, context.getResults());
   }
 
   kj::Promise<void> awaitGarbage(AwaitGarbageContext context) override {

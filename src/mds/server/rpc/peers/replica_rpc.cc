@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "mds/coordination/sessions/request_order.h"
 #include "mds/replica/net/wire.h"
 #include "mds/replica/raft/identity_keeper.h"
 #include "mds/replica/raft/replica_wire.h"
@@ -19,6 +20,27 @@ constexpr uint32_t kStoreCopiesMax = 2;  // at a time; each keeps a snapshot
 constexpr size_t kCopyBytes = 1 * kMiB;  // of one answer; a pair more at most
 constexpr size_t kCopyKeysMax = 32768;  // that one answer looks at, including absent ones
 
+struct StoreCopyPage {
+  std::vector<std::pair<std::string, std::string>> pairs;
+  std::optional<std::string> next;  // nothing: these pairs are the last
+};
+
+StoreCopyPage readStoreCopyPage(const View& view, const std::string& from) {
+  StoreCopyPage page;
+  size_t bytesThere = 0, keys = 0;
+  view.walk(from, [&](std::string_view key, std::optional<std::string_view> value) {
+    if (bytesThere >= kCopyBytes || ++keys > kCopyKeysMax) {
+      page.next = key;
+      return false;
+    }
+    if (!value) return true;
+    bytesThere += key.size() + value->size();
+    page.pairs.emplace_back(key, *value);
+    return true;
+  });
+  return page;
+}
+
 class StoreCopyRpc final : public rpc::StoreCopy::Server {
  public:
   StoreCopyRpc(std::shared_ptr<Endpoint> endpoint, ReplicaId by)
@@ -30,48 +52,35 @@ class StoreCopyRpc final : public rpc::StoreCopy::Server {
   ~StoreCopyRpc() { endpoint_->copied.erase(number_); }
 
   kj::Promise<void> next(NextContext context) override {
+    const auto place = co_await *order_.enter(kj::Promise<void>(kj::READY_NOW));
     endpoint_->requireRunning();
     if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_);
-    auto& snapshot = endpoint_->copied[number_];
-    const bool end = snapshot == nullptr || fill(*snapshot->open(), context.getResults());
-    context.getResults().setEnd(end);
-    if (end)
-      snapshot = nullptr;
-    else
+    const auto snapshot = endpoint_->copied[number_];
+    if (snapshot == nullptr) co_return context.getResults().setEnd(true);
+    auto read = [snapshot, from = from_] { return readStoreCopyPage(*snapshot->open(), from); };
+    const auto page = co_await endpoint_->readers.run(std::move(read));
+    endpoint_->requireRunning();
+    auto out = context.getResults().initPairs(page.pairs.size());
+    for (size_t i = 0; i < page.pairs.size(); ++i) {
+      out[i].setKey(bytes(page.pairs[i].first));
+      out[i].setValue(bytes(page.pairs[i].second));
+    }
+    context.getResults().setEnd(!page.next);
+    if (page.next) {
+      from_ = *page.next;
       snapshot->skipTo(from_);
-    return kj::READY_NOW;
+    } else {
+      endpoint_->copied[number_] = nullptr;
+    }
   }
 
  private:
-  // Returns whether these pairs are the last.
-  bool fill(const View& view, rpc::StoreCopy::NextResults::Builder results) {
-    std::vector<std::pair<std::string_view, std::string_view>> pairs;  // the view's
-    size_t bytesThere = 0, keys = 0;
-    std::optional<std::string_view> next;
-    view.walk(from_, [&](std::string_view key, std::optional<std::string_view> value) {
-      if (bytesThere >= kCopyBytes || ++keys > kCopyKeysMax) {
-        next = key;
-        return false;
-      }
-      if (!value) return true;
-      bytesThere += key.size() + value->size();
-      pairs.emplace_back(key, *value);
-      return true;
-    });
-    auto out = results.initPairs(pairs.size());
-    for (size_t i = 0; i < pairs.size(); ++i) {
-      out[i].setKey(bytes(pairs[i].first));
-      out[i].setValue(bytes(pairs[i].second));
-    }
-    if (next) from_ = *next;
-    return !next;
-  }
-
   std::shared_ptr<Endpoint> endpoint_;
   const ReplicaId by_;
   const uint64_t number_;
   uint64_t lastIndex_ = 0;  // the last entry that the snapshot has
   std::string from_;  // the next key
+  RequestOrder order_;
 };
 
 class ReplicaRpc final : public rpc::Replica::Server {

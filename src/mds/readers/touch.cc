@@ -1,0 +1,81 @@
+#include "mds/readers/touch.h"
+
+#include <variant>
+
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/names.h"
+#include "mds/state/namespace/shares.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr size_t kTouchedDepthMax = 256;
+
+void touchEntry(const View& view, InodeId parent, const std::string& name) {
+  const auto directory = findInode(view, parent);
+  if (!directory || !checkName(name)) return;
+  if (const auto entry = findEntry(view, *directory, name)) {
+    touchInode(view, entry->record.inode);
+    (void)isEmpty(view, entry->record.inode);
+  }
+}
+
+}  // namespace
+
+void touchInode(const View& view, InodeId inode) {
+  (void)directoriesOf(view, inode);
+  (void)view.hasAny(xattrPrefix(inode));
+  (void)view.hasAny(byInodePrefix(Relation::kWriter, inode));
+}
+
+void touchInodes(const View& view, const std::vector<InodeId>& inodes) {
+  for (const InodeId inode : inodes) touchInode(view, inode);
+}
+
+void touchPath(const View& view, InodeId inode) {
+  for (size_t depth = 0; depth < kTouchedDepthMax; ++depth) {
+    touchInode(view, inode);
+    const auto record = findInode(view, inode);
+    if (!record || inode == kRootInode) return;
+    inode = record->parent;
+  }
+}
+
+void touchOperation(const View& view, const Operation& op) {
+  const auto touch = [&](const auto& each) {
+    if constexpr (requires { touchInode(view, each.inode); }) touchInode(view, each.inode);
+    if constexpr (requires { touchEntry(view, each.parent, each.name); })
+      touchEntry(view, each.parent, each.name);
+    if constexpr (requires { touchEntry(view, each.newParent, each.newName); })
+      touchEntry(view, each.newParent, each.newName);
+  };
+  std::visit(touch, op);
+}
+
+// The loop reads little of what a batch creates, and that is next to the newest inodes.
+void touchBatch(const View& view, const std::vector<BatchedChange>& changes) {
+  for (const auto& change : changes) {
+    if (change.removesInode()) touchEntry(view, change.directory, change.name);
+    if (change.kind == BatchedChange::Kind::kSetAttr) touchInode(view, change.inode);
+  }
+}
+
+void touchFiles(const View& view, FileCursor files) {
+  ScanPage page({.skipsCorrupt = true});
+  files.advance(view, page, [&](const InodeRecord& record) {
+    (void)isFurtherHolder(view, record.attributes.inode, decodeLayoutOf(record));
+  });
+}
+
+void touchOwners(const View& view, const std::vector<ObjectId>& objects) {
+  for (const auto& object : objects) (void)fileOfObject(view, object);
+}
+
+void touchRecords(const View& view, const std::string& from, size_t count) {
+  view.scan(from, "",
+            [&](std::string_view /*key*/, std::string_view /*value*/) { return count-- != 0; });
+}
+
+}  // namespace trainfs::mds
