@@ -203,4 +203,45 @@ TEST_CASE("a check goes on where it paused") {
   CHECK(rounds == check.seen());
 }
 
+TEST_CASE("a check pauses inside a large directory") {
+  // Counts the records that are scanned.
+  struct CountingView final : View {
+    std::optional<std::string_view> get(std::string_view key) const override {
+      return inner->get(key);
+    }
+    void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+      inner->scan(from, prefix, [&](std::string_view key, std::string_view value) {
+        ++records;
+        return visit(key, value);
+      });
+    }
+    const View* inner = nullptr;
+    mutable size_t records = 0;
+  };
+  Tree tree;
+  tree.change([&](Txn& txn) {
+    for (int i = 0; i < 1500; ++i) {
+      const CreateOp op{.parent = tree.below,
+                        .name = std::to_string(i),
+                        .mode = i % 10 == 0 ? S_IFDIR | 0755U : S_IFIFO | 0644U,
+                        .newInode = nextInode(txn)};
+      REQUIRE(mds::apply({.op = op}, txn).error == 0);
+    }
+  });
+  for (const size_t wrongCounts : {0, 1}) {
+    if (wrongCounts != 0) tree.edit(tree.below, [](auto& record) { ++record.attributes.links; });
+    const auto stored = tree.view();
+    CountingView view;
+    view.inner = &*stored;
+    std::vector<std::string> problems;
+    StoreCheck check(view, [&](auto problem) { problems.push_back(problem.text); });
+    size_t longestStep = 0;
+    while (check.goOn(10)) longestStep = std::max(longestStep, std::exchange(view.records, 0));
+    CHECK(longestStep < 1100);
+    CHECK(check.seen() == tree.content().size());
+    CHECK(problems ==
+          std::vector(wrongCounts, "wrong link count: inode " + std::to_string(tree.below.value)));
+  }
+}
+
 }  // namespace trainfs::mds::store_check_test

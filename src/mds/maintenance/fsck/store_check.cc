@@ -1,5 +1,6 @@
 #include "mds/maintenance/fsck/store_check.h"
 
+#include <dirent.h>
 #include <kj/exception.h>
 
 #include <algorithm>
@@ -21,6 +22,9 @@
 namespace trainfs::mds {
 namespace {
 
+constexpr uint64_t kEntriesPerStepLeast = 1024;
+constexpr size_t kReachableDirectoriesMax = 65'536;
+
 // How much more than was counted; wraps as the difference has to.
 int64_t beyond(uint64_t used, uint64_t counted) {
   return static_cast<int64_t>(used - counted);
@@ -32,18 +36,27 @@ StoreCheck::StoreCheck(const View& view, Report report)
     : view_(view), report_(std::move(report)), mdt_(mdtIndex(view)), nextInode_(nextInode(view)) {}
 
 bool StoreCheck::goOn(uint64_t records) {
+  budget_ = records;
+  if (auto count = std::exchange(unfinished_, std::nullopt)) {
+    KJ_IF_MAYBE (damage, kj::runCatchingExceptions([&] { countSubdirectories(*count); }))
+      report_({damage->getDescription().cStr(), {.key = key_}});
+    if (budget_ == 0) return true;
+  }
   bool all = true;
   view_.walk(std::string(from_), [&](std::string_view key, std::optional<std::string_view> value) {
-    if (records-- == 0) {
+    if (budget_ == 0) {
       from_ = key;
       return all = false;
     }
+    --budget_;
     if (!value) return true;
     ++seen_;
     key_ = key;
     KJ_IF_MAYBE (damage, kj::runCatchingExceptions([&] { visit(key, *value); }))
       report_({damage->getDescription().cStr(), {.key = key_}});
-    return true;
+    if (!unfinished_) return true;
+    from_ = key_ + '\0';
+    return all = false;
   });
   if (all) checkUsages();
   if (all && !totals_.isConsistent())
@@ -146,8 +159,7 @@ void StoreCheck::checkPart(const InodeRecord& record) {
   auto mdts = striping::mdtsOf(record.stripes, inode);
   if (!record.isDirectory() || std::ranges::find(mdts, mdt_) == mdts.end())
     return problem("inode belongs to another MDT: inode", inode.value);
-  if (record.attributes.links != countLinks(view_, record))
-    problem("wrong link count: inode", inode.value);
+  checkLinks(record);
   checkXattrs(record.attributes);
 }
 
@@ -155,16 +167,57 @@ void StoreCheck::checkPart(const InodeRecord& record) {
 // fewer.
 void StoreCheck::checkNames(const InodeRecord& record) {
   InodeId inode = record.attributes.inode;
-  uint32_t links = countLinks(view_, record);
-  if (record.attributes.links != links) problem("wrong link count: inode", inode.value);
+  checkLinks(record);
   if (record.parent != kNoInode && inode != kRootInode) {
-    if (record.isDirectory() && !isBelowRoot(view_, record))
+    if (record.isDirectory() && !isReachable(record))
       problem("directory is not reachable from the root: inode", inode.value);
     requireEntry({record.parent, EntryPlace::fromCookie(record.place)}, inode);
   }
-  bool isNamed = links != 0 && record.parent != kNoInode;
-  if (!isNamed && sessionsOf(view_, Relation::kOrphan, inode).empty())
+  if (record.parent == kNoInode && sessionsOf(view_, Relation::kOrphan, inode).empty())
     problem("leaked inode", inode.value);
+}
+
+// Gives the same result as countLinks().
+void StoreCheck::checkLinks(const InodeRecord& record) {
+  const InodeId inode = record.attributes.inode;
+  if (record.isDirectory()) {
+    const bool isNamed = record.parent != kNoInode || inode.birthMdt() != mdt_;
+    const uint32_t ownLinks = isNamed ? 2 : 0;
+    countSubdirectories({inode, record.attributes.links, ownLinks, directoryPrefix(inode)});
+  } else if (record.attributes.links != countLinks(view_, record)) {
+    problem("wrong link count: inode", inode.value);
+  }
+}
+
+void StoreCheck::countSubdirectories(LinkCount count) {
+  const std::string prefix = directoryPrefix(count.directory);
+  const uint64_t most = std::max(budget_, kEntriesPerStepLeast);
+  uint64_t entries = 0;
+  std::string next;
+  view_.walk(count.from, [&](std::string_view key, std::optional<std::string_view> value) {
+    if (!key.starts_with(prefix)) return false;
+    if (entries++ == most) {
+      next = key;
+      return false;
+    }
+    if (value && decodeEntry(*value).type == DT_DIR) ++count.counted;
+    return true;
+  });
+  budget_ -= std::min(budget_, entries);
+  count.from = std::move(next);
+  if (!count.from.empty())
+    unfinished_ = std::move(count);
+  else if (count.counted != count.stored)
+    problem("wrong link count: inode", count.directory.value);
+}
+
+// Without the cache, the time for a deep tree would grow with the square of its depth.
+bool StoreCheck::isReachable(const InodeRecord& directory) {
+  if (!reachable_.contains(directory.parent.value) && !isBelowRoot(view_, directory)) return false;
+  if (reachable_.size() >= kReachableDirectoriesMax) reachable_.clear();
+  reachable_.insert(directory.parent.value);
+  reachable_.insert(directory.attributes.inode.value);
+  return true;
 }
 
 void StoreCheck::checkXattrs(const Attributes& attributes) {

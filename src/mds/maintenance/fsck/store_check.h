@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 #include <utility>
 
 #include "mds/maintenance/fsck/totals_check.h"
@@ -27,7 +29,7 @@ class StoreCheck {
   using Report = std::function<void(Problem problem)>;
   StoreCheck(const View& view, Report report);
 
-  // Looks at so many records more. False: it has seen all. It keeps no pointer into the view.
+  // Looks at about so many records more. False: it has seen all. It keeps no pointer into the view.
   bool goOn(uint64_t records = UINT64_MAX);
   uint64_t seen() const { return seen_; }  // records
 
@@ -37,6 +39,12 @@ class StoreCheck {
     friend bool operator==(const Usage&, const Usage&) = default;
   };
   using Usages = std::map<std::pair<QuotaKind, uint32_t>, Usage>;
+  // The subdirectories of a directory are counted in several steps if it has many entries.
+  struct LinkCount {
+    InodeId directory;
+    uint32_t stored = 0, counted = 0;
+    std::string from;  // the next entry
+  };
 
   void problem(const std::string& what, uint64_t id);
   void visit(std::string_view key, std::string_view value);
@@ -52,6 +60,9 @@ class StoreCheck {
   void visitQuota(std::string_view key, std::string_view value);
   void checkPart(const InodeRecord& record);
   void checkNames(const InodeRecord& record);
+  void checkLinks(const InodeRecord& record);
+  void countSubdirectories(LinkCount count);
+  bool isReachable(const InodeRecord& directory);
   void checkXattrs(const Attributes& attributes);
   void checkUsages();
   void count(const Attributes& attributes);
@@ -65,6 +76,9 @@ class StoreCheck {
   const InodeId nextInode_;
   std::string from_;  // the next key
   std::string key_;   // of the record that is looked at
+  uint64_t budget_ = 0;  // records that this step may still look at
+  std::optional<LinkCount> unfinished_;
+  std::unordered_set<uint64_t> reachable_;  // some directories below the root
   uint64_t seen_ = 0;
   Usages charged_, used_;  // as the store has them, and as the inodes make them
   TotalsCheck totals_{view_};
