@@ -106,6 +106,11 @@ kj::Promise<void> FakeOst::stat(StatContext context) {
 }
 
 kj::Promise<void> FakeOst::list(ListContext context) {
+  if (!notes_->answersLists) {
+    auto held = kj::newPromiseAndFulfiller<void>();
+    notes_->held.push_back(kj::mv(held.fulfiller));
+    return held.promise.then([this, context] { return list(context); });
+  }
   auto place = context.getParams().getPlace();
   auto results = context.getResults();
   if (place >= notes_->objects.size()) return kj::READY_NOW;

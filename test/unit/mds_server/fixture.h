@@ -54,6 +54,7 @@ class FakeOst final : public rpc::OssControl::Server {
     std::set<std::string> damaged;            // hex ids that cannot be looked at
     std::set<std::string> uncuttable;         // hex ids
     int stats = 0, truncations = 0;           // calls
+    bool answersLists = true;                 // false: hold them back
     bool answersFences = true;                // false: hold them back
     bool answersStats = true;                 // false: hold them back
     bool cuts = true;                         // false: hold what is to be cut back

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "mds/cluster/services/reaper.h"
-#include "mds/coordination/sizes/glimpse.h"
 #include "mds/maintenance/fsck/check_limits.h"
 #include "mds/readers/touch.h"
+#include "mds/maintenance/fsck/in_parallel.h"
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
@@ -122,9 +122,14 @@ kj::Promise<ObjectCheck::Found> ObjectCheck::next() {
   const auto isAwaited = [](const auto& entry) { return entry.second.awaited; };
   while (std::ranges::any_of(osts_.all(), isAwaited) && timer_.now() < enough)
     co_await osts_.changed().exclusiveJoin(timer_.atTime(enough));
-  found.objects = seen_;
-  while (!found.end && found.problems.size() < kProblemsMax && timer_.now() < enough)
+  while (!found.end && unreported_.size() + found.problems.size() < kProblemsMax &&
+         timer_.now() < enough)
     co_await goOn(found);
+  for (auto& problem : std::exchange(found.problems, {})) unreported_.push_back(std::move(problem));
+  for (; !unreported_.empty() && found.problems.size() < kProblemsMax; unreported_.pop_front())
+    found.problems.push_back(std::move(unreported_.front()));
+  found.objects = seen_;
+  found.end = found.end && unreported_.empty();
   co_return found;
 }
 
@@ -134,14 +139,36 @@ kj::Promise<void> ObjectCheck::goOn(Found& found) {
     std::vector<Replicated> replicated;
     co_await readers_.load([files = files_](const View& view) { touchFiles(view, files); });
     nextFiles(byOst, replicated);
-    for (auto& [ost, objects] : byOst) co_await requireObjects(ost, objects, found);
-    co_await requireReplicas(std::move(replicated), found);
-  } else if (!left_.empty()) {
-    co_await requireFiles(left_.front(), found);
-    if (place_ == 0) left_.pop_front();
+    round_.add(byOst, replicated);
+    const size_t enough = std::min(kRoundObjectsMax, kRoundObjectsPerOst * osts_.all().size());
+    if (files_.isAtEnd() || round_.objects >= enough)
+      co_await checkRound(std::exchange(round_, {}), found);
+    co_return;
   }
-  found.objects = seen_;
-  found.end = files_.isAtEnd() && left_.empty();
+  beginLists(found);
+  found.end = lists_.isEmpty();
+  if (!found.end) co_await requireFiles(found);
+  if (found.end || strayCount_ >= kRoundObjectsMax) {
+    strayCount_ = 0;
+    co_await judgeAll(std::exchange(strays_, {}), found);
+  }
+}
+
+void ObjectCheck::Round::add(const std::map<uint32_t, std::vector<Expected>>& single,
+                             const std::vector<Replicated>& several) {
+  for (const auto& [ost, more] : single) {
+    byOst[ost].insert(byOst[ost].end(), more.begin(), more.end());
+    objects += more.size();
+  }
+  replicated.insert(replicated.end(), several.begin(), several.end());
+  objects += several.size();
+}
+
+kj::Promise<void> ObjectCheck::checkRound(Round round, Found& found) {
+  co_await forEachInParallel(round.byOst, kRoundOstsMax, [&](const auto& entry) {
+    return requireObjects(entry.first, entry.second, found);
+  });
+  co_await requireReplicas(std::move(round.replicated), found);
 }
 
 void ObjectCheck::giveUp(uint32_t ost, const std::string& why, Found& found) {
@@ -229,14 +256,18 @@ kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const std::vector<Ex
   }
 }
 
-kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
-  uint32_t from = std::exchange(place_, 0);
-  if (osts_.isLost(ost)) co_return;
-  auto control = KJ_UNWRAP_OR(reach(ost, found), co_return);
+void ObjectCheck::beginLists(Found& found) {
+  for (; !left_.empty() && !lists_.isFull(); left_.pop_front()) {
+    const uint32_t ost = left_.front();
+    if (osts_.isLost(ost)) continue;
+    lists_.add(ost, KJ_UNWRAP_OR(reach(ost, found), continue));
+  }
+}
+
+kj::Promise<void> ObjectCheck::requireFiles(Found& found) {
+  const uint32_t ost = lists_.nextOst();
   try {
-    auto request = control.listRequest();
-    request.setPlace(from);
-    auto list = co_await timer_.timeoutAfter(kOstCheckTimeout, request.send());
+    auto list = co_await lists_.take();
     co_await loadOwners(readers_, mdt_, list.getObjects());
     Objects strays;
     {
@@ -251,8 +282,29 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
           strays.push_back(object);
       }
     }
-    co_await judge(std::move(strays), ost, control, found);
-    place_ = list.getNext();
+    if (strays.empty()) co_return;
+    strays_[ost].insert(strays_[ost].end(), strays.begin(), strays.end());
+    strayCount_ += strays.size();
+  } catch (const kj::Exception& e) {
+    giveUp(ost, words(e), found);
+  }
+}
+
+kj::Promise<void> ObjectCheck::judgeAll(std::map<uint32_t, Objects> strays, Found& found) {
+  if (!strays.empty() && !osts_.map().chains.empty()) co_await timer_.afterDelay(kChainGrace);
+  co_await forEachInParallel(strays, kExaminedAtOnceMax, [&](const auto& entry) {
+    return judgeOst(entry.first, entry.second, found);
+  });
+}
+
+kj::Promise<void> ObjectCheck::judgeOst(uint32_t ost, const Objects& strays, Found& found) {
+  try {
+    for (size_t begin = 0; begin < strays.size() && !osts_.isLost(ost); begin += kStatObjectsMax) {
+      auto control = KJ_UNWRAP_OR(reach(ost, found), co_return);
+      const size_t count = std::min(kStatObjectsMax, strays.size() - begin);
+      const auto part = std::span(strays).subspan(begin, count);
+      co_await judge(Objects(part.begin(), part.end()), ost, control, found);
+    }
   } catch (const kj::Exception& e) {
     giveUp(ost, words(e), found);
   }
@@ -260,19 +312,20 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
 
 kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,
                                      Found& found) {
-  if (!strays.empty() && !osts_.map().chains.empty()) co_await timer_.afterDelay(kChainGrace);
   auto there = co_await timer_.timeoutAfter(kOstCheckTimeout, Glimpse::stat(control, strays));
   Objects nobodys, unknown;
   for (auto view = store_.snapshot(); auto& one : there) {
     if (!one.exists && one.error == 0) continue;  // destroyed since it was listed
     if (isToBeDestroyed(*view, one.object)) continue;  // a recovery checkpoint may need it
+    // The list may be hours old.
+    if (belongs(*view, osts_, one.object, ost) || isReserved(*view, one.object)) continue;
     const auto chain = chainOfObject(*view, one.object);
     if (!chain || !isReplicated(*chain)) {
       (isNobodys(*view, one.object, ost) ? nobodys : unknown).push_back(one.object);
     } else if (osts_.chain(*chain) == nullptr) {
       if (task_ == Task::kFind)
         skipChain(*chain, "this MDT has not received it from MDT0000 yet", found);
-    } else if (task_ == Task::kFind && !belongs(*view, osts_, one.object, ost)) {
+    } else if (task_ == Task::kFind) {
       found.problems.push_back(fmt::format("{} is on {}, which is not a member of its {}",
                                            describe(one.object), ostName(fsname_, ost),
                                            describeChain(*chain)));

@@ -14,6 +14,8 @@
 
 #include "mds/cluster/map/cluster_map.h"
 #include "mds/readers/readers.h"
+#include "mds/coordination/sizes/glimpse.h"
+#include "mds/maintenance/fsck/object_lists.h"
 #include "mds/state/namespace/paged_scan.h"
 #include "mds/state/store/store.h"
 
@@ -55,12 +57,25 @@ class ObjectCheck {
   };
   void nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
                  std::vector<Replicated>& replicated);
+  // The objects of several pages of files, whose OSTs are queried together.
+  struct Round {
+    std::map<uint32_t, std::vector<Expected>> byOst;
+    std::vector<Replicated> replicated;
+    size_t objects = 0;
+
+    void add(const std::map<uint32_t, std::vector<Expected>>& single,
+             const std::vector<Replicated>& several);
+  };
+  kj::Promise<void> checkRound(Round round, Found& found);
   kj::Promise<void> requireObjects(uint32_t ost, const std::vector<Expected>& objects,
                                    Found& found);
   kj::Promise<std::string> pathOfObject(const ObjectId& object);
   kj::Promise<void> report(ObjectId object, uint32_t ost, const char* state, Found& found);
-  kj::Promise<void> requireFiles(uint32_t ost, Found& found);
-  // Those that no file was found to have.
+  void beginLists(Found& found);
+  kj::Promise<void> requireFiles(Found& found);
+  // Those that no file was found to have, by OST.
+  kj::Promise<void> judgeAll(std::map<uint32_t, Objects> strays, Found& found);
+  kj::Promise<void> judgeOst(uint32_t ost, const Objects& strays, Found& found);
   kj::Promise<void> judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,
                           Found& found);
 
@@ -70,6 +85,13 @@ class ObjectCheck {
     std::string text;
     bool ofSize = false;
   };
+  // What one OST has of the objects that are compared.
+  struct Replicas {
+    std::vector<size_t> positions;      // of the objects
+    std::vector<Glimpse::Found> stats;  // in the same order; empty if the OST has not replied
+  };
+  kj::Promise<void> statReplicas(uint32_t ost, const std::vector<Replicated>& objects,
+                                 Replicas& replicas, Found& found);
   kj::Promise<void> requireReplicas(std::vector<Replicated> objects, Found& found);
   kj::Promise<std::vector<Flaw>> compareReplicas(const std::vector<Replicated>& objects,
                                                  Found& found);
@@ -89,8 +111,12 @@ class ObjectCheck {
   const PathOf pathOf_;
   const uint16_t mdt_;
   FileCursor files_;
-  std::deque<uint32_t> left_;  // OSTs whose objects were not all looked at
-  uint32_t place_ = 0;         // in the first of them
+  Round round_;
+  std::deque<uint32_t> left_;  // OSTs whose lists have not begun
+  ObjectLists lists_{timer_};
+  std::map<uint32_t, Objects> strays_;  // by OST; not judged yet
+  size_t strayCount_ = 0;
+  std::deque<std::string> unreported_;  // problems that did not fit into the last reply
   std::set<uint32_t> givenUp_;  // OSTs and replicated chains
   uint64_t seen_ = 0;
 };

@@ -7,6 +7,7 @@
 #include "mds/coordination/sizes/glimpse.h"
 #include "mds/maintenance/fsck/check_limits.h"
 #include "mds/readers/touch.h"
+#include "mds/maintenance/fsck/in_parallel.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/shares.h"
@@ -46,9 +47,9 @@ kj::Promise<ObjectCheck::Found> RecoveryCheck::next() {
   while (!found.end && found.problems.size() < kProblemsMax && parts_.timer.now() < enough) {
     if (!files_.isAtEnd())
       co_await examineFiles(found.problems);
-    else if (!left_.empty())
-      co_await examineOst(found.problems);
-    found.end = files_.isAtEnd() && left_.empty();
+    else
+      co_await examineOsts(found.problems);
+    found.end = files_.isAtEnd() && left_.empty() && places_.empty();
     co_await parts_.timer.afterDelay(0 * kj::SECONDS);  // a step may have waited for nothing
   }
   found.objects = seen_;
@@ -76,38 +77,51 @@ std::map<ChainId, RecoveryCheck::Expected> RecoveryCheck::nextFiles() {
 kj::Promise<void> RecoveryCheck::examineFiles(Lines& lines) {
   co_await parts_.readers.load([files = files_](const View& view) { touchFiles(view, files); });
   std::map<InodeId, bool> isGone;  // of the files that differ
-  for (const auto& [chain, expected] : nextFiles()) {
-    std::vector<Glimpse::Found> found(expected.objects.size());
-    if (!isChainLost(parts_.osts, chain)) {
-      const auto head = headOf(parts_.osts, chain);
-      if (!head) skip(lines, chain, "it is down");
-      if (skipped_.contains(chain)) continue;
-      try {
-        found = co_await parts_.timer.timeoutAfter(
-            kOstCheckTimeout, Glimpse::stat(controlOf(parts_.osts, *head), expected.objects));
-      } catch (const kj::Exception& exception) {
-        skip(lines, chain, words(exception));
-        continue;
-      }
-    }
-    seen_ += found.size();
-    for (size_t i = 0; i < found.size(); ++i) {
-      const auto [file, mustExist] = expected.files[i];
-      if (found[i].error != 0 || (mustExist && !found[i].exists))
-        isGone[file] = true;
-      else if (found[i].exists && found[i].mtime > checkpointTime_)
-        isGone.try_emplace(file, false);
-    }
-  }
+  const auto byChain = nextFiles();
+  co_await forEachInParallel(byChain, kExaminedAtOnceMax, [&](const auto& entry) {
+    return examineChain(entry.first, entry.second, isGone, lines);
+  });
   for (const auto& [file, gone] : isGone) co_await add(lines, gone ? "gone" : "changed", file, 0);
 }
 
-kj::Promise<void> RecoveryCheck::examineOst(Lines& lines) {
-  const uint32_t ost = left_.front();
+kj::Promise<void> RecoveryCheck::examineChain(ChainId chain, const Expected& expected,
+                                              std::map<InodeId, bool>& isGone, Lines& lines) {
+  std::vector<Glimpse::Found> found(expected.objects.size());
+  if (!isChainLost(parts_.osts, chain)) {
+    const auto head = headOf(parts_.osts, chain);
+    if (!head) co_return skip(lines, chain, "it is down");
+    if (skipped_.contains(chain)) co_return;
+    try {
+      found = co_await parts_.timer.timeoutAfter(
+          kOstCheckTimeout, Glimpse::stat(controlOf(parts_.osts, *head), expected.objects));
+    } catch (const kj::Exception& exception) {
+      co_return skip(lines, chain, words(exception));
+    }
+  }
+  seen_ += found.size();
+  for (size_t i = 0; i < found.size(); ++i) {
+    const auto [file, mustExist] = expected.files[i];
+    if (found[i].error != 0 || (mustExist && !found[i].exists))
+      isGone[file] = true;
+    else if (found[i].exists && found[i].mtime > checkpointTime_)
+      isGone.try_emplace(file, false);
+  }
+}
+
+kj::Promise<void> RecoveryCheck::examineOsts(Lines& lines) {
+  for (; !left_.empty() && places_.size() < kExaminedAtOnceMax; left_.pop_front())
+    places_[left_.front()] = 0;
+  co_await forEachInParallel(places_, kExaminedAtOnceMax, [&](auto& entry) {
+    return examineOst(entry.first, entry.second, lines);
+  });
+  std::erase_if(places_, [](const auto& entry) { return entry.second == 0; });
+}
+
+kj::Promise<void> RecoveryCheck::examineOst(uint32_t ost, uint32_t& place, Lines& lines) {
   try {
     auto control = KJ_REQUIRE_NONNULL(parts_.osts.control(ost), "it is down");
     auto request = control.listRequest();
-    request.setPlace(std::exchange(place_, 0));
+    request.setPlace(std::exchange(place, 0));
     const auto list = co_await parts_.timer.timeoutAfter(kOstCheckTimeout, request.send());
     const uint16_t mdt = mdtIndex(*parts_.store.snapshot());
     co_await loadOwners(parts_.readers, mdt, list.getObjects());
@@ -133,11 +147,10 @@ kj::Promise<void> RecoveryCheck::examineOst(Lines& lines) {
     std::erase_if(unknown,
                   [&](auto& each) { return isKnownObject(*parts_.store.snapshot(), each); });
     if (discards_) co_await Reaper::destroy(control, parts_.timer, unknown);
-    place_ = list.getNext();
+    place = list.getNext();
   } catch (const kj::Exception& exception) {
     skip(lines, {ost}, words(exception));
   }
-  if (place_ == 0) left_.pop_front();
 }
 
 kj::Promise<void> RecoveryCheck::add(Lines& lines, const char* kind, InodeId file, uint64_t bytes) {

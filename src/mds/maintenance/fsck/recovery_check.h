@@ -43,7 +43,12 @@ class RecoveryCheck {
 
   std::map<ChainId, Expected> nextFiles();
   kj::Promise<void> examineFiles(Lines& lines);
-  kj::Promise<void> examineOst(Lines& lines);
+  // `isGone` receives the files that differ.
+  kj::Promise<void> examineChain(ChainId chain, const Expected& expected,
+                                 std::map<InodeId, bool>& isGone, Lines& lines);
+  kj::Promise<void> examineOsts(Lines& lines);
+  // Examines one part of its list, and advances `place`; to 0 at the end.
+  kj::Promise<void> examineOst(uint32_t ost, uint32_t& place, Lines& lines);
   kj::Promise<void> add(Lines& lines, const char* kind, InodeId file, uint64_t bytes);
   void skip(Lines& lines, ChainId chain, const std::string& why);
 
@@ -51,8 +56,8 @@ class RecoveryCheck {
   const bool discards_;
   const Time checkpointTime_;
   FileCursor files_;
-  std::deque<uint32_t> left_;  // OSTs
-  uint32_t place_ = 0;         // in the list of the first
+  std::deque<uint32_t> left_;            // OSTs whose lists have not begun
+  std::map<uint32_t, uint32_t> places_;  // in the lists that have, by OST
   std::set<ChainId> skipped_;
   uint64_t seen_ = 0;
 };

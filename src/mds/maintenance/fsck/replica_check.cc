@@ -7,6 +7,7 @@
 #include "mds/cluster/map/chain_heads.h"
 #include "mds/coordination/sizes/glimpse.h"
 #include "mds/maintenance/fsck/check_limits.h"
+#include "mds/maintenance/fsck/in_parallel.h"
 #include "mds/maintenance/fsck/object_check.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
@@ -74,38 +75,61 @@ kj::Promise<void> ObjectCheck::requireReplicas(std::vector<Replicated> objects, 
   std::map<uint32_t, std::vector<Replicated>> suspects;  // by chain
   for (size_t position : positions)
     suspects[served[position].chain.value].push_back(served[position]);
-  for (const auto& entry : suspects) co_await confirmFlaws(entry.second, found);
+  co_await forEachInParallel(suspects, kExaminedAtOnceMax,
+                             [&](const auto& entry) { return confirmFlaws(entry.second, found); });
+}
+
+kj::Promise<void> ObjectCheck::statReplicas(uint32_t ost, const std::vector<Replicated>& objects,
+                                            Replicas& replicas, Found& found) {
+  auto control = KJ_UNWRAP_OR(reach(ost, found), co_return);
+  try {
+    while (replicas.stats.size() < replicas.positions.size()) {
+      const size_t begin = replicas.stats.size();
+      Objects ids(std::min(kStatObjectsMax, replicas.positions.size() - begin));
+      for (size_t i = 0; i < ids.size(); ++i)
+        ids[i] = objects[replicas.positions[begin + i]].object;
+      const auto stats =
+          co_await timer_.timeoutAfter(kOstCheckTimeout, Glimpse::stat(control, ids));
+      replicas.stats.insert(replicas.stats.end(), stats.begin(), stats.end());
+    }
+  } catch (const kj::Exception& e) {
+    replicas.stats.clear();
+    giveUp(ost, words(e), found);
+  }
 }
 
 // Asks every serving member for its own replicas. Writes and destroys in flight also cause flaws.
 kj::Promise<std::vector<ObjectCheck::Flaw>> ObjectCheck::compareReplicas(
     const std::vector<Replicated>& objects, Found& found) {
-  std::map<uint32_t, std::vector<size_t>> byOst;  // positions in `objects`
-  for (size_t i = 0; i < objects.size(); ++i)
-    for (const ChainMember& member : osts_.chain(objects[i].chain)->members)
-      if (member.serves()) byOst[member.ost].push_back(i);
+  std::map<uint32_t, Replicas> byOst;
+  for (size_t i = 0; i < objects.size(); ++i) {
+    const ChainRow* row = osts_.chain(objects[i].chain);
+    if (row == nullptr) {
+      skipChain(objects[i].chain, "it was removed during the check", found);
+      continue;
+    }
+    for (const ChainMember& member : row->members)
+      if (member.serves()) byOst[member.ost].positions.push_back(i);
+  }
+  co_await forEachInParallel(byOst, kRoundOstsMax, [&](auto& entry) {
+    return statReplicas(entry.first, objects, entry.second, found);
+  });
 
   std::vector<Flaw> flaws;
-  std::map<size_t, std::pair<uint32_t, uint64_t>> firstSizes;  // by position: OST and size
-  for (const auto& [ost, positions] : byOst) {
-    auto control = KJ_UNWRAP_OR(reach(ost, found), continue);
-    Objects ids;
-    for (size_t position : positions) ids.push_back(objects[position].object);
-    std::vector<Glimpse::Found> replicas;
-    try {
-      replicas = co_await timer_.timeoutAfter(kOstCheckTimeout, Glimpse::stat(control, ids));
-    } catch (const kj::Exception& e) {
-      giveUp(ost, words(e), found);
-    }
+  std::vector<std::optional<std::pair<uint32_t, uint64_t>>> firstSizes(
+      objects.size());  // OST, size
+  for (const auto& [ost, replicas] : byOst) {
+    const auto& positions = replicas.positions;
     const auto name = ostName(fsname_, ost);
-    for (size_t i = 0; i < replicas.size(); ++i) {
-      const auto& replica = replicas[i];
+    for (size_t i = 0; i < replicas.stats.size(); ++i) {
+      const auto& replica = replicas.stats[i];
       if (replica.error != 0 || !replica.exists) {
         const char* state = replica.error != 0 ? "corrupt" : "missing";
         flaws.push_back({positions[i], fmt::format("is {} on {}", state, name)});
         continue;
       }
-      const auto first = firstSizes.try_emplace(positions[i], ost, replica.sizeBytes).first->second;
+      const auto first = firstSizes[positions[i]].value_or(std::pair(ost, replica.sizeBytes));
+      firstSizes[positions[i]] = first;
       if (first.second == replica.sizeBytes) continue;
       flaws.push_back({positions[i],
                        fmt::format("has {} bytes on {} but {} on {}", first.second,
