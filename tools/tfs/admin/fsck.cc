@@ -1,6 +1,7 @@
 // tfs fsck: whether the metadata is sound, in each copy of it, and the OSTs have what it says.
 #include <cerrno>
 #include <cstdio>
+#include <deque>
 #include <functional>
 #include <nlohmann/json.hpp>
 
@@ -11,6 +12,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "tfs/access/sources.h"
+#include "tfs/admin/copy_check.h"
 #include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
@@ -104,14 +106,14 @@ int checkMdt(const Mount& mount, bool several, nlohmann::json* all) {
   nlohmann::json told = {{"fsname", mount.fsname}, {"mdt", label}};
   int code = 0;
   auto note = [&code](int one) { code = code == 0 ? one : code; };
+  std::deque<CopyCheck> checks;
+  for (auto& replica : there.replicas) checks.emplace_back(mount, replica);
   for (auto& replica : there.replicas) {
     told["address"] = replica.address;
     note(followFsck(
         {label + " at " + replica.address, "records", told},
-        [&](auto& tell) {
-          return replica.error.empty() ? checkCopy(mount, replica, tell) : replica.error;
-        },
-        all));
+        [&](auto& tell) { return checks.front().follow(tell); }, all));
+    checks.pop_front();
   }
   told.erase("address");
   note(followFsck(
