@@ -13,8 +13,9 @@ subdir('sim')
 subdir('chain_sim')
 subdir('bench')
 subdir('probe')
+subdir('long')
 stepped_clock = shared_library('stepped_clock', 'lib/preload/stepped_clock.cc')
-alias_target('plain_tests', micro, sim, chain_sim, test_tfs, stepped_clock, trainfs_load, trainfs_probe) # what tools/test runs as it is, not under sanitizers
+alias_target('plain_tests', micro, sim, chain_sim, test_tfs, stepped_clock, trainfs_load, trainfs_probe, fill_mdt) # what tools/test runs as it is, not under sanitizers
 if get_option('fuzzers')
   subdir('fuzz')
 endif
