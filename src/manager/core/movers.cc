@@ -5,7 +5,9 @@
 #include <exception>
 #include <system_error>
 
+#include "base/usable_cpus.h"
 #include "client/client.h"
+#include "client/memory_cache/usable_memory.h"
 #include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/server_process.h"
@@ -17,8 +19,6 @@ constexpr Milliseconds kSessionIdleMax{2000}, kSessionEndWait{3000}, kSessionOpe
 constexpr Milliseconds kCancelPoll{100};
 // Unused time up to this much is made up for, so that delays do not lower the rate.
 constexpr Milliseconds kRateBurst{100};
-// Limits the memory: each move holds client::kMoveBufferBytes.
-constexpr uint32_t kMoverThreadsMax = 256;
 // A move waits this long for the OSTs that the MDS has chosen. The time doubles with each attempt.
 constexpr Milliseconds kTargetWaitFirst{2000};
 constexpr uint32_t kTargetWaitDoublingsMax = 3;
@@ -35,7 +35,7 @@ class Movers::Session {
                  .keyring = directory.keyring()},
                 {.localReads = false,
                  .node = ownHostName(),
-                 .threads = std::min(std::thread::hardware_concurrency() / 2, 16U)}) {
+                 .threads = std::min(usableCpus() / 2, 16U)}) {
     client_.start(cache_);
   }
   ~Session() { client_.finish(kSessionEndWait); }
@@ -50,7 +50,11 @@ class Movers::Session {
 };
 
 Movers::Movers(Options options, ServerDirectory& directory, Counters& counters)
-    : options_(std::move(options)), directory_(directory), counters_(counters) {
+    : options_(std::move(options)),
+      threadsMax_(options_.count.value_or(
+          moversThatFit(client::usableMemoryBytes(), client::kMoveBufferBytes))),
+      directory_(directory),
+      counters_(counters) {
   const MutexLock lock(mutex_);
   threads_.emplace_back([this] { work(); });
 }
@@ -115,7 +119,7 @@ std::optional<Movers::Task> Movers::takeTask() {
 // One thread stays free for the next task, as far as the limit allows.
 void Movers::wakeAnother() {
   if (busyThreads_ < threads_.size()) return queued_.notify_one();
-  if (threads_.size() >= options_.count.value_or(kMoverThreadsMax)) return;
+  if (threads_.size() >= threadsMax_) return;
   try {
     threads_.emplace_back([this] { work(); });
   } catch (const std::system_error& error) {

@@ -82,6 +82,7 @@ class Movers {
   Clock::time_point reserve(const MoveLoad& load, uint64_t bytes);
 
   const Options options_;
+  const uint32_t threadsMax_;
   ServerDirectory& directory_;
   Counters& counters_;
   std::atomic<uint64_t> bytesPerSecond_ = 0;

@@ -10,6 +10,7 @@ namespace trainfs::manager {
 namespace {
 
 constexpr uint32_t kEighthsOfMove = 8;
+constexpr uint32_t kMoverThreadsMax = 256;
 
 uint32_t eighthsOf(const OstShare& each) {
   return std::clamp<uint32_t>(std::lround(each.share * kEighthsOfMove), 1, kEighthsOfMove);
@@ -37,6 +38,10 @@ OstShares ostSharesOf(const Layout& layout, uint64_t sizeBytes, const ChainMembe
 }
 
 }  // namespace
+
+uint32_t moversThatFit(uint64_t memoryBytes, uint64_t bytesPerMove) {
+  return std::clamp<uint64_t>(memoryBytes / 8 / bytesPerMove, kMovesPerOst, kMoverThreadsMax);
+}
 
 OstShares readSharesOf(const Layout& layout, uint64_t sizeBytes, const ChainMembers& chains) {
   return ostSharesOf(layout, sizeBytes, chains, /*writes=*/false);

@@ -17,6 +17,10 @@ namespace trainfs::manager {
 // So many moves read from one OST at the same time, and so many write to it.
 inline constexpr uint32_t kMovesPerOst = 4;
 
+// The limit for all OSTs together. The moves take at most an eighth of the memory, because the
+// manager may share its node with a server.
+uint32_t moversThatFit(uint64_t memoryBytes, uint64_t bytesPerMove);
+
 struct OstShare {
   uint32_t ost = 0;
   double share = 0;  // of the file's bytes

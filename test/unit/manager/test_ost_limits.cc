@@ -19,6 +19,12 @@ TEST_CASE("the moves that fit grow with the OSTs, also if each file is on all of
   }
 }
 
+TEST_CASE("the movers fit into an eighth of the memory") {
+  CHECK(moversThatFit(64 * kMiB, 8 * kMiB) == kMovesPerOst);
+  CHECK(moversThatFit(2 * kGiB, 8 * kMiB) == 32);
+  CHECK(moversThatFit(1024 * kGiB, 8 * kMiB) == 256);
+}
+
 TEST_CASE("each OST has a rate of its own") {
   const OstPace::Instant now(std::chrono::hours(1));
   OstPace pace;
