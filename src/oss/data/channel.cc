@@ -127,16 +127,7 @@ Task<BulkStatus> Channel::admit(Request& request) {
 }
 
 BulkStatus Channel::stillAdmitted(const Request& request) const {
-  if (closed_) return BulkStatus::kStaleSession;
-  if (!request.admission.holds()) return BulkStatus::kRetry;
-  // A client must not hold back the payload of a write until its grant is revoked.
-  if (worker_.ost(request.ost).grantEras[session_.mdt()].get() > request.lastGrantEra)
-    return BulkStatus::kRetry;
-  if (request.isChange() && worker_.ost(request.ost).disk.failed) return BulkStatus::kRetry;
-  if (!isForReplica(request.header) &&
-      request.header.chainVersion != worker_.ost(request.ost).chainVersion)
-    return BulkStatus::kStaleChain;
-  return BulkStatus::kOk;
+  return closed_ ? BulkStatus::kStaleSession : worker_.mayStart(request);
 }
 
 Task<> Channel::awaitShare(size_t bytes) {

@@ -103,6 +103,18 @@ uint32_t DataWorker::ownerOf(const BulkExtent& extent) const {
   return workerOf(decodeObjectId(extent.object), config_.count);
 }
 
+BulkStatus DataWorker::mayStart(const Request& request) const {
+  const Ost& target = *osts_[request.ost];
+  if (!request.admission.holds()) return BulkStatus::kRetry;
+  // A client must not hold back the payload of a write until its grant is revoked.
+  if (target.grantEras[SessionId{request.header.session}.mdt()].get() > request.lastGrantEra)
+    return BulkStatus::kRetry;
+  if (request.isChange() && target.disk.failed) return BulkStatus::kRetry;
+  if (!isForReplica(request.header) && request.header.chainVersion != target.chainVersion)
+    return BulkStatus::kStaleChain;
+  return BulkStatus::kOk;
+}
+
 Task<Reply> DataWorker::execute(Request& request) {
   const uint32_t owner = ownerOf(request.extents.front());
   if (owner == config_.number) return executeOwn(request);

@@ -75,6 +75,8 @@ class DataWorker {
   bool owns(const ObjectId& object) const;
   uint32_t ownerOf(const BulkExtent& extent) const;
   bool forwards() const { return config_.group != nullptr; }
+  // kOk if the OST's lease, grant era, disk and chain version still allow an admitted request.
+  BulkStatus mayStart(const Request& request) const;
   // Runs an admitted request, here or on the worker that owns its objects.
   Task<Reply> execute(Request& request);
   // The same for a request whose objects are this worker's. Any worker may have received it.

@@ -33,7 +33,11 @@ bool duplicateCachedFiles(Reply& reply) {
 
 Task<> executeForwarded(DataWorker& owner, Request& request, Reply& reply,
                         ForeignCall<bool>::Done done) {
-  reply = co_await owner.executeOwn(request);
+  // The request may have waited long for a busy owner.
+  if (const BulkStatus status = owner.mayStart(request); status != BulkStatus::kOk)
+    reply = refuse(request.header, status);
+  else
+    reply = co_await owner.executeOwn(request);
   if (!duplicateCachedFiles(reply)) {
     reply.payload.clear();
     for (BulkExtent& extent : request.extents) extent.flags |= kExtentVerify;  // asks for a copy

@@ -107,6 +107,22 @@ TEST_CASE("a fence waits for a write that another worker has yet to execute") {
   CHECK((reader.ask(reader.readRequest(id, 100)).payload == patternOf(100, 1)));
 }
 
+TEST_CASE("a write is refused if its OST's state changes while it waits for another worker") {
+  GroupFixture f;
+  const ObjectId id = GroupFixture::objectOf(1);
+  SharedClient client(f.port(0), 1);
+  std::promise<void> goOn;
+  f.workers()[1]->post([wait = goOn.get_future().share()](DataWorker&) { wait.wait(); });
+  client.post(client.writeRequest(id, 0, patternOf(100, 1)));
+  CHECK(test::eventually([&] { return f.figures(0).forwarded.value() == 1; },
+                         std::chrono::seconds(30)));
+  ++f.ost().chainVersion;
+  goOn.set_value();
+  CHECK(client.receive().header.status == BulkStatus::kStaleChain);
+  --f.ost().chainVersion;
+  CHECK(client.ask(client.readRequest(id, 100)).extents.at(0).flags == kExtentMissing);
+}
+
 TEST_CASE("a request for a worker that has stopped is to be sent again") {
   GroupFixture f;
   SharedClient client(f.port(0), 1);
