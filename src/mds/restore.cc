@@ -11,8 +11,10 @@
 #include "mds/base/system.h"
 #include "mds/cluster/chains/adoption.h"
 #include "mds/replica/raft/store_copy.h"
+#include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
+#include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
 #include "trainfs/base/logging.h"
 
@@ -20,8 +22,8 @@ namespace trainfs::mds {
 namespace {
 
 // The MDS would go on with these, and so cut or destroy objects that later files may have: moves,
-// truncations, directory holds and their reserved numbers.
-constexpr std::string_view kUnfinishedWork = "MTHN";
+// truncations, and the reserved numbers of directory holds.
+constexpr std::string_view kUnfinishedWork = "MTN";
 
 // No file has got a new layout more than once a second since 2026.
 uint64_t generationByClock(Time now) {
@@ -35,6 +37,13 @@ void putRestored(Txn& txn, std::string_view key, std::string_view value) {
   auto row = key.starts_with(kChainsPrefix) ? decodeChainRow(value) : std::nullopt;
   if (row) return txn.put(key, encodeChainRow(chains::suspended(*std::move(row))));
   txn.put(key, value);
+}
+
+// The holds are unfinished work too, but the directory totals count them.
+void dropRestoredHolds(Txn& txn) {
+  TotalsTxn counting(txn);
+  for (const auto& key : keysOf(txn, kHoldsPrefix)) counting.erase(key);
+  counting.commit();
 }
 
 }  // namespace
@@ -64,6 +73,7 @@ void restoreMdt(const MdtConfig& mdt, const std::string& dumpFile) {
   {
     const auto txn = draft.store().begin();
     requireFormat(*txn, dumpFile);
+    dropRestoredHolds(*txn);
     txn->put(kLeastGenerationKey, encodeNumber(generationByClock(systemTime())));
     txn->put(kRecoveredAtKey, encodeTime(header.time));
     txn->commit();

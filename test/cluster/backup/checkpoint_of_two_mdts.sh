@@ -1,4 +1,5 @@
-# One checkpoint has the dumps of all MDTs, and each is restored from it.
+# One checkpoint has the dumps of all MDTs, and each is restored from it. The restore drops a directory hold, and the
+# directory totals still pass the check.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/harness/snapshots.sh
@@ -12,7 +13,21 @@ mkdir nas new0 new1
 printf 'source = "%s"\n[destination.nas]\npath = "%s"\n' "$mnt" "$WORK/nas" >"$policy"
 "$tfs" mkdir -i 1 "$mnt/remote"
 touch "$mnt/name-on-mdt0" "$mnt/remote/name-on-mdt1"
+set_write_behind 1 "$mnt"
+"$tfs" mkdir -i 0 "$mnt/held"
+touch holding
+(
+  i=0
+  while [ -e holding ]; do
+    : >"$mnt/held/$((i += 1))"
+    sleep 0.02
+  done
+) &
+holder=$!
+until_true 60 test -e "$mnt/held/20"
 backup run --class metadata
+rm holding
+wait "$holder"
 
 "$build/tools/mkfs.trainfs" --fsname=trainfs --mdt --replica new0
 "$build/tools/mkfs.trainfs" --fsname=trainfs --mdt --replica --index=1 --mgsnode="$(mds_address)" new1
