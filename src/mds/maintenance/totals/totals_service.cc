@@ -43,6 +43,11 @@ void addUnsentDirectories(const View& view, std::set<InodeId>& directories) {
     const auto found = totalsIds(view, {TotalsKey::kUnsent, from}, kEndOfShares, 1);
     if (found.empty()) return;
     directories.insert(found.front().first);
+    // No name has this hash, so the key is corrupt. The next search would find it again.
+    if (found.front().second == UINT64_MAX) {
+      directories.insert(kNoInode);
+      return;
+    }
     from = {found.front().first, UINT64_MAX};
   }
 }
