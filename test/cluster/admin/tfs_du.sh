@@ -17,6 +17,7 @@ for entry in sorted(json.load(sys.stdin), key=lambda entry: entry["path"] or "")
     print(*(entry[key] for key in sys.argv[1].split()))' "$1"
 }
 counts="path files directories apparent_bytes allocated_bytes further_names"
+du_without_link_warning() { "$tfs" du "$@" 2>&1 | sed '/hard links that add nothing/d'; }
 # agrees DIRECTORY: for a tree that has all names of its files.
 agrees() {
   local sizes walked wanted
@@ -24,7 +25,7 @@ agrees() {
   sizes=$(find "$1" ! -type d -printf '%i %s\n' | sort -u | awk '{ n++; sum += $2 } END { print n + 0, sum + 0 }')
   expect "$sizes" fields "files apparent_bytes" "$tfs" du "$1"
   wanted=$(du -s "$1")
-  expect "$wanted" "$tfs" du "$1"
+  expect "$wanted" du_without_link_warning "$1"
   walked=$(fields "$counts" "$tfs" du --walk -d 9 "$1")
   expect "$walked" fields "$counts" "$tfs" du -d 9 "$1"
 }
@@ -50,12 +51,14 @@ agrees "$top"
 expect "$before" fields "$counts" "$tfs" du -d 1 "$top"
 
 echo "-- options"
-expect "$(du -sh "$top")" "$tfs" du -sh "$top"
+expect "$(du -sh "$top")" du_without_link_warning -sh "$top"
 expect "$(du -s --inodes "$top/remote")" "$tfs" du --inodes "$top/remote"
 expect "$(du -bc "$top/sparse" "$top/symlink")" "$tfs" du -bc "$top/sparse" "$top/symlink"
 expect "$(du -h --apparent-size "$top/sparse")" "$tfs" du -h --apparent-size "$top/sparse"
 expect "$(du -a "$top/remote")" "$tfs" du -a "$top/remote"
 expect "$(du -d 1 "$top/remote/")" "$tfs" du -d 1 "$top/remote/"
+"$tfs" du "$top/striped" 2>"$WORK/out" >/dev/null
+grep -q "hard links that add nothing to '$top/striped': 1\." "$WORK/out" || fail "no warning: $(cat "$WORK/out")"
 refused 2 "No such file" "$tfs" du "$top/missing"
 refused 4 "not a number" "$tfs" du -d x "$top"
 refused 4 "cannot be combined" "$tfs" du -s -d 1 "$top"

@@ -101,6 +101,17 @@ OptionTable duOptions(DuRequest& request) {
           {"json", 0, request.json}};
 }
 
+// The JSON has these facts in its fields.
+void warnOfDuDifferences(const std::string& path, const MeasuredUsage& usage) {
+  if (usage.isComplete && !usage.isSettled())
+    warning(kDu.name, "the totals of '" + printable(path) +
+                          "' may lack recent changes: the tree is being written, or an MDT is down");
+  if (usage.totals.furtherNames != 0)
+    warning(kDu.name, fmt::format("hard links that add nothing to '{}': {}. A file counts only at "
+                                  "its first name; if that is outside the tree, 'du -s' shows more",
+                                  printable(path), usage.totals.furtherNames));
+}
+
 int printDiskUsage(const std::vector<std::string>& paths, const DuRequest& request) {
   const TreeUsage::Options options{
       .depthMax = request.depthMax.value_or(request.listsFiles ? UINT64_MAX : 0),
@@ -123,10 +134,7 @@ int printDiskUsage(const std::vector<std::string>& paths, const DuRequest& reque
       const auto usage = TreeUsage(options, failures, list).measure(path, status);
       total.add(usage);
       total.isFromTotals = total.isFromTotals && usage.isFromTotals;
-      if (usage.isComplete && !usage.isSettled() && !request.json)
-        warning(kDu.name,
-                "the totals of '" + printable(path) +
-                    "' may lack recent changes: the tree is being written, or an MDT is down");
+      if (!request.json) warnOfDuDifferences(path, usage);
     }
   }
   total.isComplete = failures.count() == 0;
@@ -148,6 +156,7 @@ int runDu(int argc, char** argv) {
 constexpr const char* kDuHelp = R"(Usage: tfs du [OPTION]... [PATH]...
 Shows the space that each PATH uses, in KiB. The owner of a directory and root get the answer at
 once from its totals. For other users, and below feature level 12, it walks the tree.
+A file with hard links counts only at its first name, even if that is outside PATH.
 
   -s, --summarize         show only each PATH (the default)
   -d, --max-depth N       also show the directories down to N levels below it
