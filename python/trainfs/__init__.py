@@ -5,7 +5,7 @@
 
 from ._native import TrainfsError, VolumeNotMounted, shutdown
 from .files import File
-from .records import Block, Copy, DirEntry, Stat
+from .records import Block, Copy, DirEntry, Stat, Totals
 from .volume import Volume
 
 LibgfapiException = TrainfsError
@@ -17,6 +17,7 @@ __all__ = [
     "File",
     "LibgfapiException",
     "Stat",
+    "Totals",
     "TrainfsError",
     "Volume",
     "VolumeNotMounted",

@@ -57,6 +57,10 @@ class CBlock(ctypes.Structure):
     _fields_ = (("offset", c_uint64), ("length", c_uint64), ("copy_count", c_uint32), ("copies", CCopy * 5))
 
 
+class CTotals(ctypes.Structure):
+    _fields_ = (("counters", c_uint64 * 7), ("settled", c_uint32))
+
+
 class CRead(ctypes.Structure):
     _fields_ = (
         ("path", c_char_p),
@@ -88,6 +92,7 @@ _ARGUMENTS: dict[str, tuple[Any, ...]] = {
     "flush": (c_void_p,),
     "fsync": (c_void_p,),
     "get_layout": (*_PATH, *_BUFFER),
+    "get_totals": (*_PATH, c_void_p),
     "getxattr": (*_SUBJECT, c_int, c_char_p, *_BUFFER),
     "link": (*_PATH, c_char_p),
     "listxattr": (*_SUBJECT, c_int, *_BUFFER),
@@ -124,6 +129,7 @@ _MUTATIONS = {
     *("chmod", "chown", "fallocate", "link", "mkdir", "mknod", "pwrite", "removexattr", "rename", "rmdir"),
     *("set_layout", "setxattr", "symlink", "truncate", "unlink", "utimens"),
 }
+_OPTIONAL = {"get_totals"}  # an older library lacks them
 _EXPLAINED = {"connect", "set_copies", "set_layout"}
 _of_thread = threading.local()
 
@@ -182,6 +188,8 @@ def library() -> ctypes.CDLL:
     loaded.trainfs_pread.restype = loaded.trainfs_pwrite.restype = c_int64
     loaded.trainfs_last_error.restype = c_char_p
     for name, arguments in _ARGUMENTS.items():
+        if name in _OPTIONAL and not hasattr(loaded, f"trainfs_{name}"):
+            continue
         function = getattr(loaded, f"trainfs_{name}")
         function.argtypes = arguments
         if name not in _NEVER_WAITING:

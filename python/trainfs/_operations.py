@@ -15,6 +15,7 @@ from ._native import (
     AnyPath,
     CBlock,
     CDirent,
+    CTotals,
     Handle,
     check,
     encode,
@@ -26,7 +27,7 @@ from ._native import (
     unsigned,
 )
 from .files import File
-from .records import Block, Copy, DirEntry, Stat
+from .records import Block, Copy, DirEntry, Stat, Totals
 
 _OPEN_FLAGS = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "a": os.O_CREAT | os.O_APPEND, "x": os.O_CREAT | os.O_EXCL}
 _ENTRIES_AT_ONCE = 256
@@ -188,6 +189,14 @@ class Operations(Connection):
         total, free, available, files, free_files = raw
         blocks = (total // 4096, free // 4096, available // 4096)
         return os.statvfs_result((1 << 20, 4096, *blocks, files, free_files, free_files, 0, 255))
+
+    def get_totals(self, path: AnyPath = ".") -> Totals:
+        """Of a directory, without a walk. Only for its owner and root; trainfs.h lists the errors."""
+        if not hasattr(library(), "trainfs_get_totals"):
+            raise error_for(-errno.EOPNOTSUPP, path, reason="this libtrainfs is too old for directory totals")
+        raw = CTotals()
+        check(library().trainfs_get_totals(self._volume(), self._path(path), ctypes.byref(raw)), path)
+        return Totals.of(raw)
 
     def get_layout(self, path: AnyPath) -> str:
         return fetch(library().trainfs_get_layout, self._volume(), self._path(path), path=path).decode()

@@ -7,7 +7,7 @@ import stat
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ._native import CStat, CTime, raise_if_outage
+from ._native import CStat, CTime, CTotals, raise_if_outage
 
 
 def _nanoseconds(time: CTime) -> int:
@@ -55,6 +55,23 @@ class Block(NamedTuple):
     offset: int
     length: int
     copies: tuple[Copy, ...]
+
+
+class Totals(NamedTuple):
+    """What a directory and all below it contain. A file with several names counts only at its primary name."""
+
+    files: int  # of all types but directories
+    directories: int  # with the top one
+    apparent_bytes: int
+    allocated_bytes: int
+    regular_bytes: int  # the sizes of the regular files alone
+    replicated_bytes: int  # each of these times its number of copies
+    further_names: int  # hard links other than primary names
+    settled: bool  # no change of the tree is missing
+
+    @staticmethod
+    def of(raw: CTotals) -> Totals:
+        return Totals._make((*raw.counters, bool(raw.settled)))
 
 
 class DirEntry:

@@ -264,6 +264,20 @@ class Names(Case):
         self.assertIn("libtrainfs[", Path("log").read_text())
         volume.disable_logging()
 
+    def test_totals_of_a_directory(self):
+        volume = self.volume
+        volume.makedirs("counted/below")
+        with volume.fopen("counted/below/f", "w") as file:
+            file.write(b"12345")
+        volume.symlink("below", "counted/symlink")
+        volume.link("counted/below/f", "counted/link")
+        eventually(lambda: volume.get_totals("counted").settled)
+        totals = volume.get_totals("counted")
+        (shown,) = json.loads(tfs("du", "--walk", "--json", self.there / "counted"))
+        self.assertEqual(totals[:5], (2, 2, 10, shown["allocated_bytes"], 5))
+        self.assertEqual((totals.replicated_bytes % 5, totals.further_names), (0, 1))
+        self.assert_errno(errno.ENOTDIR, volume.get_totals, "counted/link")
+
     def test_connection_errors_say_what_is_wrong(self):
         for fsname, options, words in [
             ("other", {}, "cannot connect to other"),
