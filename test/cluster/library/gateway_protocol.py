@@ -198,6 +198,21 @@ class Gateway(unittest.TestCase):
         call("PUT", "CREATE", "/tree/two", b"x", replication=2)
         self.assertEqual(call("GET", "GETFILESTATUS", "/tree/two")["FileStatus"]["replication"], 2)
 
+    def test_the_summary_comes_from_totals(self):
+        def summary(user=USER):
+            reply = call("GET", "GETCONTENTSUMMARY", "/counted", user=user)
+            keys = ("directoryCount", "fileCount", "length", "spaceConsumed")
+            return reply if isinstance(reply, tuple) else [reply["ContentSummary"][each] for each in keys]
+
+        call("PUT", "CREATE", "/counted/closed/a", b"x" * 10, replication=2)
+        self.assertEqual(summary(OTHER), [2, 1, 10, 20])
+        # A walk fails at this directory, so only the totals can answer.
+        call("PUT", "SETPERMISSION", "/counted/closed", permission="0")
+        eventually(lambda: summary() == [2, 1, 10, 20])
+        self.assertEqual(summary(OTHER), DENIED)
+        os.link(SERVED / "counted/closed/a", SERVED / "counted/link")
+        eventually(lambda: summary() == DENIED)
+
     def test_names_change_as_in_hdfs(self):
         self.assertEqual([call("PUT", "MKDIRS", "/names/d/e", permission=700) for _ in range(2)], [TRUE] * 2)
         self.assertEqual([(SERVED / each).stat().st_mode for each in ("names/d", "names/d/e")], [0o40755, 0o40700])
