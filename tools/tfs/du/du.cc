@@ -104,8 +104,9 @@ OptionTable duOptions(DuRequest& request) {
 // The JSON has these facts in its fields.
 void warnOfDuDifferences(const std::string& path, const MeasuredUsage& usage) {
   if (usage.isComplete && !usage.isSettled())
-    warning(kDu.name, "the totals of '" + printable(path) +
-                          "' may lack recent changes: the tree is being written, or an MDT is down");
+    warning(kDu.name,
+            "the totals of '" + printable(path) +
+                "' may lack recent changes: the tree is being written, or an MDT is down");
   if (usage.totals.furtherNames != 0)
     warning(kDu.name, fmt::format("hard links that add nothing to '{}': {}. A file counts only at "
                                   "its first name; if that is outside the tree, 'du -s' shows more",
