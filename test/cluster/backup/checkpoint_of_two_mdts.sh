@@ -19,7 +19,8 @@ touch holding
 (
   i=0
   while [ -e holding ]; do
-    : >"$mnt/held/$((i += 1))"
+    i=$((i + 1))
+    : >"$mnt/held/$i"
     sleep 0.02
   done
 ) &

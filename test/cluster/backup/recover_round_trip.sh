@@ -7,6 +7,7 @@ cluster_without manager # The procedure begins by stopping it.
 . "$ROOT/test/lib/backup/backups.sh"
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
+. "$ROOT/test/lib/harness/monitoring.sh"
 start_racks 3
 mkdir nas backup
 printf 'source = "%s"\n[destination.nas]\npath = "%s"\n' "$mnt" "$WORK/nas" | tee backup/backup.toml >"$policy"
@@ -27,5 +28,8 @@ await_healthy
 expect varied ls "$mnt"
 equals "$mnt/varied" varied
 grep -qw 777 <("$tfs" quota -u 1234 "$mnt") || fail "the quota is lost"
+du_counts() { pick "j[0]['source'], j[0]['settled'], j[0]['files'], j[0]['apparent_bytes']" "$tfs" du --json "$@" "$mnt"; }
+walked=$(du_counts --walk)
+expect_soon "${walked/walk/totals}" du_counts
 "$tfs" recover discard "$mnt" >/dev/null
 fsck_is_clean
