@@ -108,7 +108,8 @@ kj::Promise<bool> Fence::tryFence(uint32_t index, Batch batch) {
       sessions[i].setSession(batch[i].session.value);
       sessions[i].setEpoch(batch[i].epoch);
     }
-    auto sent = request.send().ignoreResult();
+    auto down = throwWhenDown(index, osts_.find(index)->registration);
+    auto sent = request.send().ignoreResult().exclusiveJoin(kj::mv(down));
     co_await timeout_.limit(options_.ostTerm, kj::mv(sent));
     co_return true;
   } catch (const kj::Exception& e) {
@@ -116,6 +117,14 @@ kj::Promise<bool> Fence::tryFence(uint32_t index, Batch batch) {
                  batch.size() - 1, index, words(e));
   }
   co_return false;
+}
+
+// Only an OSS that still holds its lease gets more than one lease duration to reply.
+kj::Promise<void> Fence::throwWhenDown(uint32_t index, uint64_t registration) {
+  co_await timer_.afterDelay(options_.ostTerm);
+  while (osts_.find(index)->active && osts_.find(index)->registration == registration)
+    co_await osts_.changed(index);
+  kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended"));
 }
 
 kj::Promise<void> Fence::fenceOneByOne(rpc::OssControl::Client control, Batch batch) {

@@ -42,6 +42,8 @@ class Fence {
   kj::Promise<bool> tryFence(uint32_t index, Batch batch);
   kj::Promise<void> fenceOneByOne(rpc::OssControl::Client control, Batch batch);
 
+  kj::Promise<void> throwWhenDown(uint32_t index, uint64_t registration);
+
   OstTable& osts_;
   kj::Timer& timer_;
   GrowingTimeout timeout_{timer_, 4};
