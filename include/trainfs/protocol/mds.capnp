@@ -329,6 +329,7 @@ struct SessionRequest {
   lifeline @17 :Lifeline;      # opens no session, and the other fields are not set: this connection becomes a lifeline
   takesPartialMap @18 :Bool;   # with takesMapUpdates: the server may send only the chains and OSTs that the client uses
   usedChains @19 :List(UInt32);  # those of its partial map, from any leader of this MDT; an OST by its index
+  chainDigest @20 :UInt64;     # MapUpdate.chainDigest of the last update that it applied, from any leader of this MDT; 0: none
 }
 
 const idleOpensMax :UInt32 = 1024;
@@ -949,10 +950,12 @@ struct MapUpdate {
   base @0 :UInt64;           # the version that it applies to; 0: it is whole, or is part of SessionOpened
   version @1 :UInt64;        # as ClusterMap.version: comparable only within one connection
   digest @2 :UInt64;         # identifies the OSTs of the resulting map, apart from `active` and `dataTag`; opaque to clients, never 0
-  whole @3 :Bool;            # `changes` lists everything and replaces the client's copy
+  whole @3 :Bool;            # `changes` lists everything and replaces the client's copy, but see `chainDigest`
   changes @4 :Data;          # a MapChanges message in packed encoding, so that the server encodes it once for all clients
   partial @5 :Bool;          # the client's copy has only the chains and OSTs that it uses; `digest` then does not identify it
   ostCount @6 :UInt32;       # with `partial`: of the whole map
+  chainDigest @7 :UInt64;    # identifies the resulting chain table; 0: nothing does. Rows that the client has by the digest in its
+                             # SessionRequest may be left out, even of a whole update
 }
 
 struct MapChanges {

@@ -115,6 +115,7 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     request.setTakesMapUpdates(true);
     request.setWantsLifeline(options_.hasLifeline);
     request.setMapDigest(maps_.digestFor(connection));
+    request.setChainDigest(maps_.chainDigest());
     if (options_.takesPartialMap) maps_.offerPartialMap(request);
     auto opens = events_.openFiles(link_.mdt);
     encodeOpens(opens, request.initOpens(opens.size()), options_.grants.get());

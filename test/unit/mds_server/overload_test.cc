@@ -202,6 +202,38 @@ struct PartialSession {
   MapChanges first;
 };
 
+TEST_CASE("a mount that resumes gets only the chains that it lacks") {
+  DenseCluster cluster(12);
+  cluster.table().wantChains("", 3);
+  cluster.fixture.until([&] { return !cluster.table().map().chains.empty(); });
+  std::vector<MapChanges> updates;
+  uint64_t digest = 0;
+  const auto chainsInReply = [&] {
+    auto request = cluster.connection->mds.openSessionRequest();
+    auto in = request.initRequest();
+    in.setFsname("trainfs");
+    in.setCallback(kj::heap<UpdateRecorder>(updates));
+    in.setTakesMapUpdates(true);
+    in.setChainDigest(digest);
+    const auto reply = request.send().wait(cluster.fixture.io.waitScope);
+    REQUIRE(reply.getOpened().getError() == 0);
+    digest = reply.getOpened().getMapUpdate().getChainDigest();
+    return decodeMapChanges(reply.getOpened().getMapUpdate().getChanges()).chains;
+  };
+  cluster.fixture.restart();
+  cluster.connect();
+  CHECK(chainsInReply() == cluster.table().map().chains);
+
+  cluster.fixture.restart();
+  cluster.connect();
+  CHECK(chainsInReply().empty());
+
+  cluster.table().setChains({rowOf(5000, 1, {1, 2, 3})});
+  CHECK(chainsInReply() == std::vector{rowOf(5000, 1, {1, 2, 3})});
+  ++digest;
+  CHECK(chainsInReply() == cluster.table().map().chains);
+}
+
 TEST_CASE("a partial map has what the client uses, and follows only that") {
   PartialSession client({replicatedChain(3, 4).value});
   CHECK(client.first.chains == std::vector{rowOf(4, 1, {1, 2, 3})});

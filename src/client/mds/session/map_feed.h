@@ -25,6 +25,7 @@ class MapFeed {
 
   // For the request that opens a session on this connection.
   uint64_t digestFor(const MdsConnection& connection) const;
+  uint64_t chainDigest() const { return receiver_.chainDigest(); }
   void offerPartialMap(rpc::SessionRequest::Builder request) const;
   // The map in the reply to it. Throws if that is malformed.
   ClusterMap decode(rpc::SessionOpened::Reader opened);

@@ -42,6 +42,7 @@ ClusterMap MapReceiver::take(rpc::MapUpdate::Reader update, uint64_t version) {
   if (!std::ranges::is_sorted(map.osts, {}, &OstAddress::index))
     std::ranges::sort(map.osts, {}, &OstAddress::index);
   digest_ = update.getDigest();
+  chainDigest_ = update.getChainDigest();
   return map;
 }
 

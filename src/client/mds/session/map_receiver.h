@@ -24,6 +24,8 @@ class MapReceiver {
 
   // For SessionRequest.mapDigest.
   uint64_t digest() const { return digest_; }
+  // For SessionRequest.chainDigest.
+  uint64_t chainDigest() const { return digest_ == 0 ? 0 : chainDigest_; }
 
   // The result lists only the OSTs and chains that changed. An OST that merely went up or down has
   // no field set but `index`, `active` and, if it is up, `dataTag`.
@@ -37,6 +39,7 @@ class MapReceiver {
   const uint16_t mdt_;
   Decode decode_ = decodeMapChanges;
   uint64_t digest_ = 0;  // 0: only a whole update applies
+  uint64_t chainDigest_ = 0;
   std::string fsname_;
   std::vector<MdtAddress> mdts_;
 };

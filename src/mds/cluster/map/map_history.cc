@@ -21,6 +21,11 @@ uint64_t hashOfAddress(const OstAddress& ost) {
   return XXH3_64bits(text.data(), text.size());
 }
 
+uint64_t hashOfChain(const ChainRow& row) {
+  const std::string bytes = encodeChainRow(row);
+  return XXH3_64bits(bytes.data(), bytes.size());
+}
+
 uint32_t numberOfChain(const ChainRow& row) {
   return row.id.value;
 }
@@ -33,7 +38,9 @@ MapHistory::MapHistory(ClusterMap initial)
       chainVersions_(map_.chains.size(), 1) {
   map_.version = 1;
   for (auto& ost : map_.osts) hashSum_ += hashOfAddress(ost);
-  recordDigest();
+  for (const auto& row : map_.chains) chainHashSum_ += hashOfChain(row);
+  record(digests_, digest());
+  record(chainDigests_, chainDigest());
 }
 
 void MapHistory::setOst(OstAddress ost) {
@@ -53,7 +60,7 @@ void MapHistory::setOst(OstAddress ost) {
   *at = std::move(ost);
   ostVersions_[position] = {.address = map_.version, .state = map_.version};
   hashSum_ += hashOfAddress(*at);
-  recordDigest();
+  record(digests_, digest());
 }
 
 void MapHistory::setMdts(std::vector<MdtAddress> mdts) {
@@ -80,10 +87,14 @@ void MapHistory::setChains(std::vector<ChainRow> rows) {
     if (at == map_.chains.end() || at->id != row.id) {
       at = map_.chains.emplace(at);
       chainVersions_.emplace(chainVersions_.begin() + position);
+    } else {
+      chainHashSum_ -= hashOfChain(*at);
     }
     *at = std::move(row);
+    chainHashSum_ += hashOfChain(*at);
     chainVersions_[position] = map_.version;
   }
+  record(chainDigests_, chainDigest());
 }
 
 const ChainRow* MapHistory::findChain(ChainId id) const {
@@ -113,15 +124,23 @@ std::vector<ChainRow> MapHistory::chainsSince(uint64_t version) const {
   return rows;
 }
 
-void MapHistory::recordDigest() {
-  digests_.push_front({digest(), map_.version});
-  if (digests_.size() > kDigestsMax) digests_.pop_back();
+void MapHistory::record(std::deque<Digest>& digests, uint64_t digest) const {
+  digests.push_front({digest, map_.version});
+  if (digests.size() > kDigestsMax) digests.pop_back();
+}
+
+std::optional<uint64_t> MapHistory::find(const std::deque<Digest>& digests, uint64_t digest) {
+  auto found = std::ranges::find(digests, digest, &Digest::digest);
+  if (found == digests.end()) return std::nullopt;
+  return found->version;
 }
 
 std::optional<uint64_t> MapHistory::findDigest(uint64_t digest) const {
-  auto found = std::ranges::find(digests_, digest, &Digest::digest);
-  if (found == digests_.end()) return std::nullopt;
-  return found->version;
+  return find(digests_, digest);
+}
+
+std::optional<uint64_t> MapHistory::findChainDigest(uint64_t digest) const {
+  return find(chainDigests_, digest);
 }
 
 bool MapHistory::hasOtherChangesSince(uint64_t version) const {
@@ -137,7 +156,7 @@ MapChanges MapHistory::otherChangesSince(uint64_t version) const {
   return changes;
 }
 
-MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
+MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t chainsOf, uint64_t restOf) const {
   MapChanges changes = otherChangesSince(restOf);
   if (addressesOf != 0) changes.fsname.clear();
   for (size_t i = 0; i < map_.osts.size(); ++i) {
@@ -153,7 +172,7 @@ MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
   }
   if (std::ranges::all_of(changes.upTags, [](uint64_t tag) { return tag == 0; }))
     changes.upTags.clear();
-  changes.chains = chainsSince(restOf);
+  changes.chains = chainsSince(chainsOf);
   return changes;
 }
 

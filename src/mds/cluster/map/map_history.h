@@ -42,10 +42,16 @@ class MapHistory {
   // A version whose map had this digest.
   std::optional<uint64_t> findDigest(uint64_t digest) const;
 
+  // The same for the chain table.
+  uint64_t chainDigest() const { return chainHashSum_ == 0 ? 1 : chainHashSum_; }
+  std::optional<uint64_t> findChainDigest(uint64_t digest) const;
+
   // Version 0 gives the whole map.
-  MapChanges changesSince(uint64_t version) const { return changes(version, version); }
+  MapChanges changesSince(uint64_t version) const { return changes(version, version, version); }
   // For a client that only has the OST addresses of that version, perhaps from another leader.
-  MapChanges changesSinceAddresses(uint64_t version) const { return changes(version, 0); }
+  MapChanges changesSinceAddresses(uint64_t version) const { return changes(version, 0, 0); }
+  // For a client that has the OST addresses, the chains and the rest of three different versions.
+  MapChanges changes(uint64_t addressesOf, uint64_t chainsOf, uint64_t restOf) const;
   // Of everything but OSTs and chains.
   bool hasOtherChangesSince(uint64_t version) const;
   MapChanges otherChangesSince(uint64_t version) const;
@@ -58,15 +64,15 @@ class MapHistory {
     uint64_t digest, version;
   };
 
-  MapChanges changes(uint64_t addressesOf, uint64_t restOf) const;
-  void recordDigest();
+  void record(std::deque<Digest>& digests, uint64_t digest) const;
+  static std::optional<uint64_t> find(const std::deque<Digest>& digests, uint64_t digest);
 
   ClusterMap map_;
   std::vector<OstVersions> ostVersions_;  // parallel to map_.osts
   std::vector<uint64_t> chainVersions_;   // parallel to map_.chains
   uint64_t mdtsVersion_ = 1, configVersion_ = 1, chainsVersion_ = 1, levelVersion_ = 1;
-  uint64_t hashSum_ = 0;
-  std::deque<Digest> digests_;  // the newest first
+  uint64_t hashSum_ = 0, chainHashSum_ = 0;
+  std::deque<Digest> digests_, chainDigests_;  // the newest first
 };
 
 }  // namespace trainfs::mds

@@ -45,16 +45,19 @@ void MapPublisher::subscribe(SessionId session, rpc::SessionRequest::Reader requ
     fillPartialUpdate(interest->takeChanges(history_, 0).value_or(MapChanges{}), true,
                       reply.initMapUpdate());
   else if (request.getTakesMapUpdates())
-    fillUpdate(Base::kAddresses, history_.findDigest(request.getMapDigest()).value_or(0),
+    fillUpdate({.addresses = history_.findDigest(request.getMapDigest()).value_or(0),
+                .chains = history_.findChainDigest(request.getChainDigest()).value_or(0)},
                reply.initMapUpdate(), &pin);
   else
     reply.setMap(wholeMap());
+  const uint64_t chainDigest = history_.map().chains.empty() ? request.getChainDigest() : 0;
   subscribers_[session.value] =
       std::make_shared<Subscriber>(Subscriber{.session = session,
                                               .callback = request.getCallback(),
                                               .takesUpdates = request.getTakesMapUpdates(),
                                               .version = history_.map().version,
                                               .checked = history_.map().version,
+                                              .chainDigest = chainDigest,
                                               .interest = std::move(interest)});
 }
 
@@ -187,10 +190,15 @@ kj::Promise<void> MapPublisher::send(Subscriber& subscriber,
   auto request = subscriber.callback.mapUpdatedRequest(capnp::MessageSize{32, 0});
   auto update = request.initUpdate();
   update.setBase(subscriber.version);
+  Base base{subscriber.version, subscriber.version, subscriber.version};
+  if (subscriber.chainDigest != 0 && !history_.map().chains.empty()) {
+    const auto held = history_.findChainDigest(std::exchange(subscriber.chainDigest, 0));
+    if (held && subscriber.version != 0) base.chains = *held;
+  }
   if (partial)
     fillPartialUpdate(*partial, subscriber.version == 0, update);
   else
-    fillUpdate(Base::kVersion, subscriber.version, update);
+    fillUpdate(base, update);
   return request.send().ignoreResult();
 }
 
@@ -205,23 +213,23 @@ void MapPublisher::fillPartialUpdate(const MapChanges& changes, bool whole,
   out.setChanges(bytes.asPtr().asConst());
 }
 
-void MapPublisher::fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out, Pin* pin) {
+void MapPublisher::fillUpdate(Base base, rpc::MapUpdate::Builder out, Pin* pin) {
   dropStaleEncodings();
-  auto found = encodedChanges_.find({base, version});
+  auto found = encodedChanges_.find(base);
   if (found == encodedChanges_.end()) {
     if (encodedChanges_.size() >= kEncodedChangesMax) encodedChanges_.clear();
-    auto changes = base == Base::kVersion ? history_.changesSince(version)
-                                          : history_.changesSinceAddresses(version);
-    auto encoded = std::make_shared<const Encoded>(encodeMapChanges(changes));
-    found = encodedChanges_.emplace(std::pair(base, version), std::move(encoded)).first;
+    const auto changes = history_.changes(base.addresses, base.chains, base.rest);
+    auto encoded = std::make_shared<Encoded>(encodeMapChanges(changes));
+    found = encodedChanges_.emplace(base, std::move(encoded)).first;
   }
   out.setVersion(history_.map().version);
   out.setDigest(history_.digest());
-  out.setWhole(version == 0);
+  out.setChainDigest(history_.chainDigest());
+  out.setWhole(base.addresses == 0);
   const auto& encoded = found->second;
   // When all clients mount at once, a copy of the whole map for each would take hundreds of MiB.
   // The same holds for the chains when they all resume.
-  const bool isLarge = version == 0 || encoded->bytes.size() >= kSharedChangesBytesMin;
+  const bool isLarge = base.addresses == 0 || encoded->bytes.size() >= kSharedChangesBytesMin;
   if (isLarge && pin != nullptr && *pin == nullptr) {
     *pin = encoded;
     auto orphanage = capnp::Orphanage::getForMessageContaining(out);

@@ -7,6 +7,8 @@
 #include <kj/async.h>
 #include <kj/timer.h>
 
+#include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -59,12 +61,18 @@ class MapPublisher {
     bool takesUpdates = false;
     uint64_t version = 0;  // that the client has; 0: it needs a whole map
     uint64_t checked = 0;  // nothing that the client uses has changed from `version` to this
+    // Of the table that the client had when it resumed, until it gets rows. A new leader of another
+    // MDT than MDT0 begins without any.
+    uint64_t chainDigest = 0;
     bool busy = false;     // an update is in flight
     bool isPaused = false;
     std::optional<MapInterest> interest = std::nullopt;  // none: it has the whole map
   };
-  // What a client has: all of a version, or only its OST addresses.
-  enum class Base { kVersion, kAddresses };
+  // The versions of the parts that a client has; 0: none.
+  struct Base {
+    uint64_t addresses = 0, chains = 0, rest = 0;
+    friend auto operator<=>(const Base&, const Base&) = default;
+  };
   struct Encoded {
     explicit Encoded(kj::ArrayPtr<const kj::byte> changes);
     kj::Array<capnp::word> words;  // padded with zeros, as a segment of a message must be
@@ -77,7 +85,7 @@ class MapPublisher {
   kj::Promise<void> push(std::shared_ptr<Subscriber> subscriber, std::optional<MapChanges> partial);
   kj::Promise<void> send(Subscriber& subscriber, const std::optional<MapChanges>& partial);
   void fillPartialUpdate(const MapChanges& changes, bool whole, rpc::MapUpdate::Builder out) const;
-  void fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out, Pin* pin = nullptr);
+  void fillUpdate(Base base, rpc::MapUpdate::Builder out, Pin* pin = nullptr);
   rpc::ClusterMap::Reader wholeMap();
   void dropStaleEncodings();
 
@@ -89,7 +97,7 @@ class MapPublisher {
   Condition work_;
 
   uint64_t encodedVersion_ = 0;  // that the encodings below lead to
-  std::map<std::pair<Base, uint64_t>, std::shared_ptr<const Encoded>> encodedChanges_;
+  std::map<Base, std::shared_ptr<Encoded>> encodedChanges_;
   kj::Own<capnp::MallocMessageBuilder> encodedMap_;  // for clients that take no updates
 };
 
