@@ -21,12 +21,17 @@ constexpr kj::Duration kRoundPausePerSubscriber = 100 * kj::MICROSECONDS;
 constexpr kj::Duration kRoundPauseMax = 2 * kj::SECONDS;
 // A round lets the event loop poll its connections after this many updates.
 constexpr size_t kUpdatesPerTurn = 256;
+// Or after this many bytes, so that large updates leave before more are copied.
+constexpr size_t kUpdateBytesPerTurn = size_t{1} << 20;
 // Looking for changes in so many entries of a partial map counts as one more update.
 constexpr size_t kInterestEntriesPerUpdate = 256;
 // A map with no more than this is sent whole, and so are these OSTs of a partial one.
 constexpr size_t kSmallMapOstsMax = 64, kSmallMapChainsMax = 256;
 constexpr size_t kEncodedChangesMax = 64;
 constexpr size_t kSharedChangesBytesMin = 16 * 1024;
+// A copy is freed when it has been sent, but a pin lasts as long as its connection. So only an
+// encoding that more replies than this need is pinned.
+constexpr size_t kCopiedRepliesMax = 32;
 
 }  // namespace
 
@@ -129,6 +134,7 @@ kj::Promise<void> MapPublisher::run() {
 
 kj::Promise<void> MapPublisher::sendRound() {
   size_t sent = 0;
+  copiedBytes_ = 0;
   for (auto at = subscribers_.begin(); at != subscribers_.end();) {
     auto [session, subscriber] = *at++;
     if (subscriber->busy || subscriber->isPaused || subscriber->checked == history_.map().version)
@@ -136,8 +142,8 @@ kj::Promise<void> MapPublisher::sendRound() {
     sent +=
         1 + (subscriber->interest ? subscriber->interest->size() / kInterestEntriesPerUpdate : 0);
     update(subscriber);
-    if (sent < kUpdatesPerTurn) continue;
-    sent = 0;
+    if (sent < kUpdatesPerTurn && copiedBytes_ < kUpdateBytesPerTurn) continue;
+    sent = copiedBytes_ = 0;
     co_await timer_.afterDelay(1 * kj::MILLISECONDS);
     at = subscribers_.upper_bound(session);
   }
@@ -230,12 +236,13 @@ void MapPublisher::fillUpdate(Base base, rpc::MapUpdate::Builder out, Pin* pin) 
   // When all clients mount at once, a copy of the whole map for each would take hundreds of MiB.
   // The same holds for the chains when they all resume.
   const bool isLarge = base.addresses == 0 || encoded->bytes.size() >= kSharedChangesBytesMin;
-  if (isLarge && pin != nullptr && *pin == nullptr) {
+  if (isLarge && pin != nullptr && *pin == nullptr && ++encoded->replies > kCopiedRepliesMax) {
     *pin = encoded;
     auto orphanage = capnp::Orphanage::getForMessageContaining(out);
     out.adoptChanges(orphanage.referenceExternalData(encoded->bytes));
   } else {
     out.setChanges(encoded->bytes);
+    copiedBytes_ += encoded->bytes.size();
   }
 }
 

@@ -77,6 +77,7 @@ class MapPublisher {
     explicit Encoded(kj::ArrayPtr<const kj::byte> changes);
     kj::Array<capnp::word> words;  // padded with zeros, as a segment of a message must be
     capnp::Data::Reader bytes;     // in `words`
+    size_t replies = 0;            // that have had it
   };
 
   kj::Promise<void> sendRound();
@@ -94,6 +95,7 @@ class MapPublisher {
   kj::TaskSet& tasks_;
   std::map<uint64_t, std::shared_ptr<Subscriber>> subscribers_;  // by session
   bool roundWanted_ = false;
+  size_t copiedBytes_ = 0;  // into updates, since a round last paused
   Condition work_;
 
   uint64_t encodedVersion_ = 0;  // that the encodings below lead to
