@@ -101,8 +101,18 @@ TEST_CASE("one call renews the leases of an OSS, but none that has ended or is a
   CHECK(cluster.renew({0, 1, 2}) == Indexes{1});
 }
 
-TEST_CASE("an OSS that was only slow gets longer the next time, unless its connection closes") {
+TEST_CASE("an OSS that hangs again and again loses its lease as fast as the first time") {
   DenseCluster cluster(1);
+  for (int hangs = 0; hangs < 3; ++hangs) {
+    cluster.passQuarters(5);
+    REQUIRE(!cluster.table().find(0)->active);
+    cluster.registerOst(0);
+  }
+}
+
+TEST_CASE("one of several slow OSSs gets longer the next time, unless its connection closes") {
+  DenseCluster cluster(1);
+  cluster.registerOst(1, 2);
   cluster.passQuarters(5);
   REQUIRE(!cluster.table().find(0)->active);
   cluster.registerOst(0);

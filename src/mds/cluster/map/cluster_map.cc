@@ -157,7 +157,12 @@ void OstTable::expireLease(Ost& ost, kj::Duration stalled) {
   if (now - ost.lateAt > kGraceMemoryTerms * term_) ost.grace = 0 * kj::SECONDS;
   if (ost.leaseUntil > now) return;
   ost.lateAt = now;
-  if (ost.leaseUntil + ost.grace > now) return;
+  if (lastLate_.server != ost.server) otherLate_ = lastLate_;
+  lastLate_ = {ost.server, now};
+  // If only one OSS is late, the cluster is not overloaded, and its chains must not wait longer.
+  const bool isOverload =
+      otherLate_.server != 0 && now - otherLate_.at <= kGraceMemoryTerms * term_;
+  if (isOverload && ost.leaseUntil + ost.grace > now) return;
   ost.hasExpired = true;
   deactivate(ost, "its lease expired");
 }

@@ -36,7 +36,7 @@ struct Ost {
   kj::Maybe<rpc::OssControl::Client> control;  // there while the OST is active
   // Until then the OST may go on serving the sessions that it knows, whether we reach it or not.
   kj::TimePoint leaseUntil = kj::origin<kj::TimePoint>();
-  // It stays active this much longer, because its OSS has lately been slow rather than dead.
+  // It stays active this much longer, because its OSS and another have lately been slow.
   kj::Duration grace = 0 * kj::SECONDS;
   kj::TimePoint lateAt = kj::origin<kj::TimePoint>();  // when its lease was last found overdue
   bool hasExpired = false;    // that is why it is inactive
@@ -141,6 +141,10 @@ class OstTable {
   static constexpr kj::Duration kLastOneMax = 2 * kj::SECONDS;
   // In lease durations: the limits of Ost::grace and isExpected(), and how long a grace lasts.
   static constexpr int64_t kGraceTermsMax = 3, kExpectedTermsMax = 6, kGraceMemoryTerms = 30;
+  struct LateServer {
+    uint64_t server = 0;  // 0: none
+    kj::TimePoint at = kj::origin<kj::TimePoint>();
+  };
   void expireLease(Ost& ost, kj::Duration stalled);
   void setState(Ost& ost, bool active, const Space& space);
   void ostChanged(const Ost& ost);
@@ -161,6 +165,7 @@ class OstTable {
   const kj::TimePoint began_ = timer_.now();
   kj::TimePoint expectedUntil_ = began_ + term_;
   bool expectsOsts_ = true;
+  LateServer lastLate_, otherLate_;  // the last two OSSs that had an overdue lease
   std::function<void()> onChange_ = [] {};
   Condition changed_, placementChanged_;
   std::map<uint32_t, Condition> ostChanged_;    // of known OSTs
