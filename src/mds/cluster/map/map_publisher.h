@@ -64,7 +64,7 @@ class MapPublisher {
     // Of the table that the client had when it resumed, until it gets rows. A new leader of another
     // MDT than MDT0 begins without any.
     uint64_t chainDigest = 0;
-    bool busy = false;     // an update is in flight
+    bool busy = false;  // an update is in flight
     bool isPaused = false;
     std::optional<MapInterest> interest = std::nullopt;  // none: it has the whole map
   };
