@@ -112,6 +112,8 @@ TEST_CASE("recent changes affect only the reads of their keys") {
   set.finish();
   ReadSet all;
   all.addPrefix(kInodesPrefix);
+  ReadSet accessTimes;
+  accessTimes.addPrefix(accessTierPrefix(0));
 
   uint64_t position = changes.position();
   REQUIRE_FALSE(changes.mayAffect(all, position));
@@ -119,6 +121,9 @@ TEST_CASE("recent changes affect only the reads of their keys") {
   REQUIRE(store.flush());
   REQUIRE_FALSE(changes.mayAffect(set, position));
   REQUIRE(changes.mayAffect(all, position));
+  REQUIRE_FALSE(changes.mayAffect(accessTimes, position));
+  put(store, accessChunkKey(0, {9}), "");
+  REQUIRE(changes.mayAffect(accessTimes, position));
   put(store, directoryPrefix({8}) + "new", "");
   REQUIRE(changes.mayAffect(set, position));
 

@@ -5,13 +5,17 @@
 
 namespace trainfs::mds {
 
+// The lowest byte is the kind.
 uint64_t ReadSet::groupOf(std::string_view key) {
-  return std::hash<std::string_view>{}(key.substr(0, kGroupBytes));
+  const uint64_t hash = std::hash<std::string_view>{}(key.substr(0, kGroupBytes));
+  return key.empty() ? 0 : (hash << 8) | static_cast<uint8_t>(key.front());
 }
 
 void ReadSet::addPrefix(std::string_view prefix) {
-  if (prefix.size() < kGroupBytes)
-    hasEverything_ = true;
+  if (prefix.empty())
+    kinds_.set();
+  else if (prefix.size() < kGroupBytes)
+    kinds_.set(static_cast<uint8_t>(prefix.front()));
   else
     addKey(prefix);
 }
@@ -21,7 +25,7 @@ void ReadSet::finish() {
 }
 
 bool ReadSet::has(uint64_t group) const {
-  return hasEverything_ || std::ranges::binary_search(groups_, group);
+  return kinds_[static_cast<uint8_t>(group)] || std::ranges::binary_search(groups_, group);
 }
 
 void RecentChanges::record(std::string_view key) {

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <atomic>
+#include <bitset>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -12,7 +13,8 @@
 namespace trainfs::mds {
 
 // The keys that a read depends on, including absent ones. Keys count as one if their first
-// kGroupBytes are equal: the kind of record and an inode number.
+// kGroupBytes are equal: the kind of record and an inode number. A shorter prefix stands for all
+// keys of its kind.
 class ReadSet {
  public:
   static constexpr size_t kGroupBytes = 9;
@@ -25,7 +27,7 @@ class ReadSet {
 
  private:
   std::vector<uint64_t> groups_;
-  bool hasEverything_ = false;
+  std::bitset<256> kinds_;
 };
 
 class RecentChanges {
