@@ -3,6 +3,7 @@
 #include <variant>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
@@ -17,7 +18,7 @@ void touchEntry(const View& view, InodeId parent, const std::string& name) {
   const auto directory = findInode(view, parent);
   if (!directory || !checkName(name)) return;
   if (const auto entry = findEntry(view, *directory, name)) {
-    touchInode(view, entry->record.inode);
+    touchNode(view, entry->record.inode);
     (void)isEmpty(view, entry->record.inode);
   }
 }
@@ -28,6 +29,11 @@ void touchInode(const View& view, InodeId inode) {
   (void)directoriesOf(view, inode);
   (void)view.hasAny(xattrPrefix(inode));
   (void)view.hasAny(byInodePrefix(Relation::kWriter, inode));
+}
+
+void touchNode(const View& view, InodeId inode) {
+  touchInode(view, inode);
+  if (const auto record = findInode(view, inode)) (void)withAccessTime(view, record->attributes);
 }
 
 void touchInodes(const View& view, const std::vector<InodeId>& inodes) {
@@ -45,7 +51,7 @@ void touchPath(const View& view, InodeId inode) {
 
 void touchOperation(const View& view, const Operation& op) {
   const auto touch = [&](const auto& each) {
-    if constexpr (requires { touchInode(view, each.inode); }) touchInode(view, each.inode);
+    if constexpr (requires { touchNode(view, each.inode); }) touchNode(view, each.inode);
     if constexpr (requires { touchEntry(view, each.parent, each.name); })
       touchEntry(view, each.parent, each.name);
     if constexpr (requires { touchEntry(view, each.newParent, each.newName); })
@@ -58,7 +64,7 @@ void touchOperation(const View& view, const Operation& op) {
 void touchBatch(const View& view, const std::vector<BatchedChange>& changes) {
   for (const auto& change : changes) {
     if (change.removesInode()) touchEntry(view, change.directory, change.name);
-    if (change.kind == BatchedChange::Kind::kSetAttr) touchInode(view, change.inode);
+    if (change.kind == BatchedChange::Kind::kSetAttr) touchNode(view, change.inode);
   }
 }
 

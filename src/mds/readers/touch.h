@@ -14,6 +14,8 @@ namespace trainfs::mds {
 
 // With its names, extended attributes and writers.
 void touchInode(const View& view, InodeId inode);
+// Also its access time, which a reply with its attributes needs.
+void touchNode(const View& view, InodeId inode);
 void touchInodes(const View& view, const std::vector<InodeId>& inodes);
 // The inode, and the directories above it on this MDT.
 void touchPath(const View& view, InodeId inode);

@@ -428,7 +428,7 @@ kj::Promise<void> SessionRpc::open(OpenContext context) {
   InFlight inFlight(*this, Call::kOpen);
   auto params = context.getParams();
   OpenedFile file{{params.getInode()}, params.getWriting(), params.getExecuting()};
-  if (auto turn = awaitTurn(touchInode, file.inode)) {
+  if (auto turn = awaitTurn(touchNode, file.inode)) {
     co_await *turn;
     requireLive();
   }
@@ -469,7 +469,7 @@ kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
 kj::Promise<void> SessionRpc::instantiate(InstantiateContext context) {
   InFlight inFlight(*this, Call::kInstantiate);
   auto params = context.getParams();
-  if (auto turn = awaitTurn(touchInode, InodeId{params.getInode()})) {
+  if (auto turn = awaitTurn(touchNode, InodeId{params.getInode()})) {
     co_await *turn;
     requireLive();
   }
