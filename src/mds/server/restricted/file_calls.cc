@@ -60,11 +60,22 @@ kj::Promise<void> RestrictedSession::open(OpenContext context) {
     rights_->principal().noteOpen(inode, *access);
     filter.complete(context.getResults().getNode());
   };
-  return check({"open", inode, rule, setError(context), finish});
+  const auto serve = [this, inode, arrival = *arrived_](Inquiry& /*inquiry*/) {
+    return serveOpen(arrival, inode);
+  };
+  return check({"open", inode, rule, setError(context), finish, serve});
+}
+
+// The open may wait for the disk, and a release that follows it must not be dropped meanwhile.
+kj::Promise<void> RestrictedSession::serveOpen(Arrival arrival, InodeId inode) {
+  const auto entry = opening_.insert(inode);
+  KJ_DEFER(opening_.erase(entry));
+  co_await forward(arrival);
 }
 
 // Releasing any other inode changes nothing, but the reply would show whether it is an orphan.
 bool RestrictedSession::mayHold(InodeId inode) const {
+  if (opening_.contains(inode)) return true;
   if (session_->opens.contains(inode) || rights_->principal().notedAccess(inode)) return true;
   return related(*leader_->store.snapshot(), Relation::kOrphan, session_->id, inode);
 }

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "mds.capnp.h"
@@ -115,6 +116,7 @@ class RestrictedSession final : public rpc::Session::Server {
   bool needsGrants() const { return rights_->principal().key().needsGrants(); }
   bool mayHold(InodeId inode) const;
 
+  kj::Promise<void> serveOpen(Arrival arrival, InodeId inode);
   kj::Promise<void> lookupParent(LookupContext context);
   kj::Promise<void> serveNames(Inquiry& inquiry, NamesContext context);
   kj::Promise<void> serveGrants(Inquiry& inquiry, GrantContext context);
@@ -134,6 +136,7 @@ class RestrictedSession final : public rpc::Session::Server {
   std::optional<Arrival> arrived_;  // valid only during dispatchCall()
   NamesInFlight queues_;
   uint32_t waitingChecks_ = 0;
+  std::multiset<InodeId> opening_;  // allowed, and not answered yet
 };
 
 }  // namespace trainfs::mds
