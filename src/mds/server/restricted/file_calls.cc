@@ -63,7 +63,9 @@ kj::Promise<void> RestrictedSession::open(OpenContext context) {
   const auto serve = [this, inode, arrival = *arrived_](Inquiry& /*inquiry*/) {
     return serveOpen(arrival, inode);
   };
-  return check({"open", inode, rule, setError(context), finish, serve});
+  Steps steps{"open", inode, rule, setError(context), finish, serve};
+  steps.loadsPath = needsGrants();
+  return check(std::move(steps));
 }
 
 // The open may wait for the disk, and a release that follows it must not be dropped meanwhile.

@@ -64,21 +64,23 @@ kj::Promise<void> RestrictedSession::checkRead(Steps steps) {
 // Unless a check has to wait, the call reaches the ordinary server before this returns.
 kj::Promise<void> RestrictedSession::run(Arrival arrival, Steps steps) {
   auto& readers = leader_->readers;
-  if (steps.isRead && !readers.isInMemory([&](const View& view) { touchInode(view, steps.inode); }))
-    co_await loadPath(steps.inode);
+  const auto touch = [&](const View& view) { touchInode(view, steps.inode); };
+  if (steps.isRead && !readers.isInMemory(touch)) co_await loadPath(steps.inode);
+  const bool isCold = steps.loadsPath && steps.inode != kNoInode && !readers.isInMemory(touch);
   Inquiry inquiry(rights_->service(), rights_->principal());
   const auto decide = [&] {
     return steps.rule ? inquiry.decide([&] { return steps.rule(inquiry); }) : Verdict{};
   };
-  auto verdict = decide();
-  if (steps.inode != kNoInode && (verdict.isUndecided() || waitingChecks_ != 0)) {
+  auto verdict = isCold ? Verdict{} : decide();
+  if (steps.inode != kNoInode && (isCold || verdict.isUndecided() || waitingChecks_ != 0)) {
     auto place = queues_.hold();
     place.name(steps.inode, {});
-    if (!place.isFirst() || verdict.isUndecided()) {
+    if (isCold || !place.isFirst() || verdict.isUndecided()) {
       if (waitingChecks_ >= kWaitingChecksMax)
         kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "too many pending access checks"));
       ++waitingChecks_;
       KJ_DEFER(--waitingChecks_);
+      if (isCold) co_await loadPath(steps.inode);
       co_await place.untilFirst();
       for (verdict = decide(); verdict.isUndecided(); verdict = decide()) co_await inquiry.wait();
       requireLive();
