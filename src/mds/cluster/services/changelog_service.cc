@@ -5,9 +5,8 @@
 
 namespace trainfs::mds {
 
-ChangelogService::Changes ChangelogService::read(uint64_t first, uint32_t most) {
-  auto view = store_.snapshot();
-  return {readChangelog(*view, first, most), lastChange(*view)};
+ChangelogService::Changes ChangelogService::read(const View& view, uint64_t first, uint32_t most) {
+  return {readChangelog(view, first, most), lastChange(view)};
 }
 
 ChangelogService::Users ChangelogService::users() {

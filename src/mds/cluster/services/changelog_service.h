@@ -29,7 +29,7 @@ class ChangelogService {
     std::vector<ChangeRecord> changes;
     uint64_t last = 0;
   };
-  Changes read(uint64_t first, uint32_t most);
+  static Changes read(const View& view, uint64_t first, uint32_t most);  // any thread
   struct Users {
     std::vector<ChangelogUser> users;
     uint64_t last = 0;

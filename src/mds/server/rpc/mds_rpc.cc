@@ -403,12 +403,16 @@ kj::Promise<void> MdsRpc::evictSession(EvictSessionContext context) {
 kj::Promise<void> MdsRpc::changelog(ChangelogContext context) {
   auto core = endpoint_->leading();
   auto params = context.getParams();
-  auto [changes, last] = core->upkeep.changelog.read(params.getFirst(), params.getMost());
-  auto results = context.getResults();
-  auto out = results.initChanges(changes.size());
-  for (size_t i = 0; i < changes.size(); ++i) encode(changes[i], out[i]);
-  results.setLast(last);
-  return core->leader.guard(kj::READY_NOW);
+  auto read = [first = params.getFirst(), most = params.getMost()](const View& view) {
+    return ChangelogService::read(view, first, most);
+  };
+  auto reply = [context](ChangelogService::Changes&& found) mutable {
+    auto results = context.getResults();
+    auto out = results.initChanges(found.changes.size());
+    for (size_t i = 0; i < found.changes.size(); ++i) encode(found.changes[i], out[i]);
+    results.setLast(found.last);
+  };
+  return core->leader.guard(core->leader.readers.scan(read).then(std::move(reply)));
 }
 
 kj::Promise<void> MdsRpc::changelogUsers(ChangelogUsersContext context) {
