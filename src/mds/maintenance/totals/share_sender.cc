@@ -4,6 +4,7 @@
 
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/cluster/services/own_commands.h"
+#include "mds/readers/readers.h"
 #include "mds/state/accounting/totals.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -22,6 +23,10 @@ std::vector<TotalsShare> readSharePage(const View& view, const TotalsKey& first)
     shares.push_back({id, first.kind == TotalsKey::kUnsent ? share.present : share.sent});
   }
   return shares;
+}
+
+kj::Promise<std::vector<TotalsShare>> scanSharePage(Readers& readers, TotalsKey first) {
+  return readers.scan([first](const View& view) { return readSharePage(view, first); });
 }
 
 }  // namespace
@@ -52,7 +57,7 @@ kj::Promise<void> ShareSender::sendTo(uint16_t mdt) {
 
 kj::Promise<bool> ShareSender::sendChanges(uint16_t mdt) {
   for (ShareId from = firstShareOf(mdt);;) {
-    const auto shares = readSharePage(*parts_.store.snapshot(), {TotalsKey::kUnsent, from});
+    const auto shares = co_await scanSharePage(parts_.readers, {TotalsKey::kUnsent, from});
     const auto receipt = co_await peers_(mdt).receiveTotals({.sender = mdt_, .shares = shares});
     if (!receipt) co_return false;
     if (!shares.empty()) {
@@ -70,7 +75,7 @@ kj::Promise<bool> ShareSender::sendChanges(uint16_t mdt) {
 kj::Promise<void> ShareSender::sendAll(uint16_t mdt) {
   spdlog::info("MDT{:04x} has other directory totals than it was sent; sending all again", mdt);
   for (ShareId from = firstShareOf(mdt); from != kEndOfShares;) {
-    auto shares = readSharePage(*parts_.store.snapshot(), {TotalsKey::kOutgoing, from});
+    auto shares = co_await scanSharePage(parts_.readers, {TotalsKey::kOutgoing, from});
     const ShareId end =
         shares.size() < kTotalsPerCommandMax ? kEndOfShares : shareAfter(shares.back().id);
     const auto receipt = co_await peers_(mdt).receiveTotals({mdt_, std::move(shares), from, end});

@@ -5,9 +5,12 @@
 
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/cluster/services/own_commands.h"
+#include "mds/readers/readers.h"
+#include "mds/readers/touch.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/accounting/totals.h"
+#include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/namespace/inodes.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -52,6 +55,33 @@ void addUnsentDirectories(const View& view, std::set<InodeId>& directories) {
   }
 }
 
+// ---- these load records for the loop or the writer; see readers/touch.h ----
+
+void touchTotals(const View& view, InodeId directory) {
+  const auto record = findTotals<TotalsRecord>(view, {TotalsKey::kDirectory, {directory, 0}});
+  const InodeId parent = totalsToPass(view, directory, record.value_or(TotalsRecord{})).to.first;
+  (void)findTotals<TotalsRecord>(view, {TotalsKey::kDirectory, {parent, 0}});
+}
+
+void touchTotalsCount(const View& view) {
+  const uint16_t mdt = mdtIndex(view);
+  size_t left = kCountedRecordsPerPage;
+  view.scan(TotalsCursor(view).next(), "", [&](std::string_view key, std::string_view /*value*/) {
+    const InodeId directory =
+        isCountedKey(key) ? contributionOf(view, mdt, key).directory : kNoInode;
+    (void)findTotals<TotalsRecord>(view, {TotalsKey::kDirectory, {directory, 0}});
+    return --left != 0;
+  });
+}
+
+void touchTotalsStatus(const View& view) {
+  std::set<InodeId> directories;
+  addUnsentDirectories(view, directories);
+  (void)hasUnpassedTotals(view);
+  (void)shareDigests(view, TotalsKey::kSentDigest);
+  (void)shareDigests(view, TotalsKey::kReceivedDigest);
+}
+
 }  // namespace
 
 TotalsService::TotalsService(const PolicyParts& parts, Participant::Peers mdts,
@@ -70,6 +100,7 @@ kj::Promise<void> TotalsService::run() {
     const bool wasWanted = std::exchange(isWanted_, false);
     const TotalsCursor cursor(*parts_.store.snapshot());
     if (cursor.exists() && !cursor.isComplete()) {
+      co_await parts_.readers.load(touchTotalsCount);
       const auto outcome = co_await parts_.commands.run(CountTotalsOp{});
       isWanted_ = outcome.error == 0;
       co_await parts_.timer.afterDelay(kCountPageDelay);
@@ -89,8 +120,12 @@ kj::Promise<bool> TotalsService::sweep() {
   bool isComplete = true;
   for (ShareId from;;) {
     if (!TotalsCursor(*parts_.store.snapshot()).hasErased()) co_return true;
-    const auto ids = totalsIds(*parts_.store.snapshot(), {TotalsKey::kUnpassed, from}, kEndOfShares,
-                               kTotalsPerCommandMax);
+    const auto findPage = [from](const View& view) {
+      auto page = totalsIds(view, {TotalsKey::kUnpassed, from}, kEndOfShares, kTotalsPerCommandMax);
+      for (const auto& id : page) touchTotals(view, id.first);
+      return page;
+    };
+    const auto ids = co_await parts_.readers.scan(findPage);
     if (ids.empty()) co_return isComplete;
     PassTotalsOp op;
     for (const auto& id : ids) op.directories.push_back(id.first);
@@ -131,6 +166,8 @@ kj::Promise<Result<ShareReceipt>> TotalsService::receiveTotals(ReceiveTotalsOp o
 
 kj::Promise<TotalsStatus> TotalsService::totalsStatus(bool verifies) {
   if (!TotalsCursor(*parts_.store.snapshot()).isComplete()) co_return TotalsStatus{};
+  if (!parts_.readers.isInMemory(touchTotalsStatus))
+    co_await parts_.readers.load(touchTotalsStatus);
   co_await parts_.commands.settled();
   std::set<InodeId> awaited;
   addPromisedDirectories(*parts_.store.snapshot(), awaited);
@@ -152,6 +189,7 @@ kj::Promise<void> TotalsService::serve(std::shared_ptr<Session> session, Call ca
   const InodeId directory{call.getParams().getInode()};
   Identity caller = decode(call.getParams().getIdentity());
   if (session->access) session->access->mapIdentity(caller);
+  if (auto pages = parts_.readers.prefetch(touchTotals, directory)) co_await *pages;
   auto report = read(directory, caller.uid);
   if (report && call.getParams().getWaits()) {
     const auto progress = co_await catchUp(directory).exclusiveJoin(
@@ -225,6 +263,7 @@ kj::Promise<bool> TotalsService::hasAnyBelow(InodeId top, std::set<InodeId> dire
   while (!next.empty()) {
     const InodeId directory = next.back();
     next.pop_back();
+    if (auto pages = parts_.readers.prefetch(touchPath, directory)) co_await *pages;
     const auto ascent = co_await mdts_(directory.birthMdt()).ascend(directory, top);
     if (!ascent || ascent->found) co_return true;
     if (ascent->above != kNoInode && directories.insert(ascent->above).second)

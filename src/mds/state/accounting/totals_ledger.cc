@@ -11,8 +11,7 @@
 namespace trainfs::mds {
 namespace {
 
-// All replicas must do the same work for a command, so these belong to kLevelScale.
-constexpr size_t kCountedRecordsPerPage = 1024;
+// All replicas must do the same work for a command, so this belongs to kLevelScale.
 constexpr size_t kPassedDirectoriesMax = 2048;
 
 template <typename Record>

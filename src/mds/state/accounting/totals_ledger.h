@@ -8,6 +8,9 @@
 
 namespace trainfs::mds {
 
+// All replicas must count the same records for a command, so this belongs to kLevelScale.
+inline constexpr size_t kCountedRecordsPerPage = 1024;
+
 // Starts a new count, and does its first page, which is all of it for a small MDT.
 void restartTotals(Txn& txn);
 // Does the next page of the count.
