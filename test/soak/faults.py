@@ -1,5 +1,6 @@
 """Faults of processes, networks, memory and clocks. `perform` injects one, and ends it again."""
 
+import contextlib
 import os
 import signal
 import time
@@ -143,6 +144,24 @@ class ReclaimMemory(Fault):
             with self.claim([name]):
                 done.append(machine.reclaim_memory(self.cluster.pid(name), self.run.dir))
         if not all(done):
+            raise Incomplete
+
+
+class EvictMetadata(Fault):
+    """The metadata stores of all servers leave the page cache, so requests wait for the disk."""
+
+    share = 0.3
+    needs = ("disks",)
+
+    def perform(self):
+        done = []
+        for name in self.cluster.mdss:
+            with self.claim([name]):
+                self.say(name)
+                for target in self.cluster.targets(name):
+                    with contextlib.suppress(FileNotFoundError):  # A copy is replacing the store.
+                        done.append(machine.evict_file(self.cluster.pid(name), target / "mdt" / "data.mdb"))
+        if not any(done):
             raise Incomplete
 
 

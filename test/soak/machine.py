@@ -87,16 +87,24 @@ def publish_program(name, directory):
     execute("mount", "--no-mtab", "--bind", shutil.which(name), directory / name)
 
 
-def reclaim_memory(pid, directory):
+def reclaim_memory(pid, directory, anonymous=True):
     """Reclaims a process's anonymous pages and those of files below `directory`. Returns whether the kernel did."""
     process, done = os.pidfd_open(pid), False
     try:
         for line in Path(f"/proc/{pid}/maps").read_text().splitlines():
             addresses, access, _, _, inode = line.split()[:5]
-            if access.startswith("r") and (inode == "0" or str(directory) in line):
+            if access.startswith("r") and ((anonymous and inode == "0") or str(directory) in line):
                 begin, end = (int(word, 16) for word in addresses.split("-"))
                 extent = (ctypes.c_size_t * 2)(begin, end - begin)
                 done |= libc.syscall(SYS_PROCESS_MADVISE, process, extent, ctypes.c_size_t(1), MADV_PAGEOUT, 0) > 0
     finally:
         os.close(process)
+    return done
+
+
+def evict_file(pid, path):
+    """Drops the clean pages of a file that the process has mapped. Returns whether the kernel accepted the advice."""
+    done = reclaim_memory(pid, path, anonymous=False)
+    with open(path, "rb") as file:  # for the pages that the process has not touched
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     return done
