@@ -85,7 +85,8 @@ kj::Promise<void> SessionRenewal::renewUntilRefused(MdsConnection& connection) {
     allowIdling(renewed.getMayIdle());
     servers_.setSpread(kj::min(renewed.getSpreadMilliseconds() * kj::MILLISECONDS, term_ / 8));
     if (asksIdle) {
-      if (!renewed.getIdle()) wake();
+      storedIdle_ = renewed.getIdle();
+      if (!storedIdle_) wake();
       continue;
     }
     if (link_.idle && renewed.getLostDelegations()) events_.delegationsLost(link_.mdt);
@@ -136,14 +137,14 @@ void SessionRenewal::wake() {
 
 void SessionRenewal::endIdle() {
   if (!link_.idle) return;
-  link_.idle = wantsLease_ = false;
+  link_.idle = wantsLease_ = storedIdle_ = false;
   events_.endIdle(link_.mdt);
   link_.wakeWaiters();
 }
 
 // The spread is at most an eighth of the lease duration.
 kj::Promise<void> SessionRenewal::pauseWhileIdle() {
-  if (!staysIdle()) return kj::READY_NOW;
+  if (!staysIdle() || !storedIdle_) return kj::READY_NOW;
   return pause(randomDelay(servers_.spread() * 2, servers_.spread() * 16));
 }
 

@@ -44,8 +44,8 @@ class SessionRenewal {
   void wake();
   // The client has learned that an idle session is awake. Call it after extend().
   void endIdle();
-  // No other client waits for an idle session, so it reconnects after the others. wake() ends the
-  // pause.
+  // No other client waits for a session that the MDS has stored as idle, so it reconnects after the
+  // others. wake() ends the pause.
   kj::Promise<void> pauseWhileIdle();
 
   // Call these around a request that does not wait for other clients. If no such request gets a
@@ -78,6 +78,7 @@ class SessionRenewal {
   bool watchesSilence_ = false;
   bool mayIdle_ = false;
   bool wantsLease_ = false;  // while it is idle
+  bool storedIdle_ = false;  // the MDS has confirmed the idle state
   uint32_t calls_ = 0;       // that need the lease
   kj::TimePoint lastCall_ = kj::origin<kj::TimePoint>();
   kj::TaskSet tasks_{link_};

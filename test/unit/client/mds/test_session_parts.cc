@@ -146,6 +146,28 @@ TEST_CASE("an unused session gives up its lease, and renews it before its next c
   CHECK(asked == std::vector{true, false, false});
 }
 
+TEST_CASE("only a session that the MDS has stored as idle reconnects late", "[client]") {
+  struct SilentSession final : rpc::Session::Server {
+    kj::Promise<void> renew(RenewContext /*context*/) override { return kj::NEVER_DONE; }
+  };
+  for (const bool replies : {true, false}) {
+    std::vector<bool> asked;
+    PartsRig rig;
+    rig.options.idles = true;
+    rig.connection->session = replies ? rpc::Session::Client(kj::heap<IdlingSession>(asked))
+                                      : rpc::Session::Client(kj::heap<SilentSession>());
+    rig.connect(/*fresh=*/true);
+    rig.renewal.allowIdling(true);
+    {
+      const auto renewing = rig.renewal.renewUntilRefused(*rig.connection).eagerlyEvaluate(nullptr);
+      rig.pass(5 * kj::SECONDS);
+    }
+    REQUIRE(rig.link.idle);
+    rig.servers.setSpread(1 * kj::SECONDS);
+    CHECK(rig.renewal.pauseWhileIdle().poll(rig.io.waitScope) == !replies);
+  }
+}
+
 TEST_CASE("an operation waits until every idle session is awake", "[client]") {
   IdleGate gate;
   {
