@@ -42,9 +42,11 @@ kj::Promise<bool> Openers::tellAll(InodeId file, SessionId but, uint64_t sizeByt
   co_return std::ranges::find(wanted, true) != wanted.end();
 }
 
-// A client that has left one call unanswered gets no more until it replies.
+// A client that has left one call unanswered gets no more until it replies. An idle session has no
+// mappings, and its process may be stopped.
 kj::Promise<bool> Openers::tell(std::shared_ptr<Session> session, InodeId file,
                                 uint64_t sizeBytes) {
+  if (session->isIdle()) co_return false;
   if (session->overdueNotices != 0) co_return true;
   auto request = KJ_UNWRAP_OR(session->callback, co_return true).grownRequest();
   request.setInode(file.value);
