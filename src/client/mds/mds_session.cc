@@ -235,7 +235,7 @@ kj::Promise<void> MdsSession::attachLifeline(kj::Own<Connection> connection, Lif
 
 kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
   try {
-    co_await renewal_.renewUntilRefused(connection);
+    co_await renewal_.renewUntilRefused(connection, leases_);
     endAccepted_ = ended_;
     if (!ended_) spdlog::warn("the MDS no longer recognizes this session");
   } catch (const kj::Exception& exception) {

@@ -59,7 +59,7 @@ kj::Promise<void> SessionRenewal::lapseAt(BootClock::time_point until) {
   }
 }
 
-kj::Promise<void> SessionRenewal::renewUntilRefused(MdsConnection& connection) {
+kj::Promise<void> SessionRenewal::renewUntilRefused(MdsConnection& connection, HeldLeases& leases) {
   for (;;) {
     if (!wantsLease_)
       co_await pause(interval())
@@ -89,7 +89,10 @@ kj::Promise<void> SessionRenewal::renewUntilRefused(MdsConnection& connection) {
       if (!storedIdle_) wake();
       continue;
     }
-    if (link_.idle && renewed.getLostDelegations()) events_.delegationsLost(link_.mdt);
+    if (link_.idle && renewed.getLostDelegations()) {
+      leases.clear();
+      events_.delegationsLost(link_.mdt);
+    }
     extend(sent);
     endIdle();
   }

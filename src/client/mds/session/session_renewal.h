@@ -5,6 +5,7 @@
 
 #include <cstdint>
 
+#include "client/mds/held_leases.h"
 #include "client/mds/mds_client.h"
 #include "client/mds/session/mds_servers.h"
 #include "client/mds/session/session_link.h"
@@ -29,8 +30,9 @@ class SessionRenewal {
   void cancelLapse() { lapse_ = nullptr; }
   kj::Duration term() const { return term_; }
 
-  // Resolves when the MDS refuses a renewal. Throws when the connection is lost.
-  kj::Promise<void> renewUntilRefused(MdsConnection& connection);
+  // Resolves when the MDS refuses a renewal. Throws when the connection is lost. Clears
+  // `leases` if the MDS has revoked them while the session was idle.
+  kj::Promise<void> renewUntilRefused(MdsConnection& connection, HeldLeases& leases);
   void renewNow();
 
   // ---- idle sessions: see Session.renew in mds.capnp ----

@@ -132,13 +132,16 @@ TEST_CASE("an unused session gives up its lease, and renews it before its next c
   rig.connection->session = rpc::Session::Client(kj::heap<IdlingSession>(asked));
   rig.connect(/*fresh=*/true);
   rig.renewal.allowIdling(true);
-  const auto renewing = rig.renewal.renewUntilRefused(*rig.connection).eagerlyEvaluate(nullptr);
+  const auto renewing =
+      rig.renewal.renewUntilRefused(*rig.connection, rig.leases).eagerlyEvaluate(nullptr);
   for (int second = 0; second < 200; second += 5) rig.pass(5 * kj::SECONDS);
   CHECK(asked == std::vector{true});
   CHECK(rig.events.trustedUntil < BootClock::now());
   CHECK(rig.events.lapses == 0);
 
+  rig.leases.noteInherited();
   rig.submit(rig.first);
+  CHECK(rig.leases.reclaim().has_value());
   CHECK(asked == std::vector{true, false});
   CHECK(rig.events.lapses == 1);  // for the lost delegations
   CHECK(rig.first.sends.size() == 1);
@@ -159,7 +162,8 @@ TEST_CASE("only a session that the MDS has stored as idle reconnects late", "[cl
     rig.connect(/*fresh=*/true);
     rig.renewal.allowIdling(true);
     {
-      const auto renewing = rig.renewal.renewUntilRefused(*rig.connection).eagerlyEvaluate(nullptr);
+      const auto renewing =
+          rig.renewal.renewUntilRefused(*rig.connection, rig.leases).eagerlyEvaluate(nullptr);
       rig.pass(5 * kj::SECONDS);
     }
     REQUIRE(rig.link.idle);
