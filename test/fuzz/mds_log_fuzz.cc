@@ -79,9 +79,12 @@ void readSegment(std::string_view records, bool sealed) {
   std::string segment(kSegmentHeadBytes, '\0');
   segment.append(records);
   if (sealed) seal(std::span(segment).subspan(kSegmentHeadBytes));
+  const auto first = peekFirstEntry(segment, kSeed);
   LogRecordReader reader(segment, kSeed);
   size_t entryBytes = 0;
-  while (auto record = reader.next()) {
+  for (bool isFirst = true; auto record = reader.next(); isFirst = false) {
+    if (isFirst && !reader.skippedAt())
+      require(first == LogPosition{record->firstIndex, record->entries[0].term});
     for (auto& entry : record->entries) {
       require(entry.bytes.data() >= segment.data());
       require(entry.bytes.data() + entry.bytes.size() <= segment.data() + segment.size());

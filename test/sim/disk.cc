@@ -14,6 +14,8 @@ namespace {
 
 constexpr uint64_t kCheckpointEvery = 50;  // entries
 constexpr uint64_t kTrailingMax = 60;      // entries that stay in the log behind it
+constexpr uint64_t kRetainedMax = 300;     // the same, while other replicas need them
+constexpr uint64_t kCachedEntries = 8;
 
 }  // namespace
 
@@ -44,6 +46,30 @@ DiskStorage::DiskStorage(Disk& disk, kj::Timer& timer, test::Random& random,
 std::optional<mds::LogEntry> DiskStorage::read(uint64_t index) {
   if (index < disk_.firstIndex || index > lastIndex()) return std::nullopt;
   return disk_.log[index - disk_.firstIndex];
+}
+
+mds::LogTerms DiskStorage::retainedTerms() {
+  mds::LogTerms terms{.firstIndex = disk_.firstIndex};
+  for (uint64_t index = disk_.firstIndex; index <= checkpoint_.last.index; ++index)
+    terms.extendTo({index, disk_.log.at(index - disk_.firstIndex).term});
+  return terms;
+}
+
+uint64_t DiskStorage::firstCachedIndex() {
+  return lastIndex() + 1 - std::min<uint64_t>(kCachedEntries, disk_.log.size());
+}
+
+// The log may be cut meanwhile, and the limit of bytes may end the range anywhere.
+kj::Promise<std::vector<mds::LogEntry>> DiskStorage::readRange(uint64_t firstIndex, size_t count,
+                                                               size_t) {
+  co_await timer_.afterDelay(random_.between(0, 5'000) * kj::MICROSECONDS);
+  std::vector<mds::LogEntry> entries;
+  for (const size_t most = random_.between(1, count); entries.size() < most;) {
+    auto entry = read(firstIndex + entries.size());
+    if (!entry) break;
+    entries.push_back(std::move(*entry));
+  }
+  co_return entries;
 }
 
 // One after the other, as the writer of a journal does it.
@@ -97,6 +123,9 @@ void DiskStorage::checkpoint() {
   disk_.store = contentOf(store_);
   checkpoint_ = mds::prefixOf(*store_.snapshot());
   uint64_t trailing = random_.between(0, kTrailingMax);
+  const bool isDiskShort = random_.chance(20);
+  if (!isDiskShort && keptFrom_ <= checkpoint_.last.index)
+    trailing = std::clamp(checkpoint_.last.index + 1 - keptFrom_, trailing, kRetainedMax);
   while (!disk_.log.empty() && disk_.firstIndex + trailing <= checkpoint_.last.index)
     disk_.log.pop_front(), ++disk_.firstIndex;
 }

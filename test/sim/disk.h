@@ -36,7 +36,12 @@ class DiskStorage final : public mds::ReplicaStorage, private kj::TaskSet::Error
   std::optional<mds::LogEntry> head(uint64_t index) override { return read(index); }
   size_t entryBytesMax() override { return SIZE_MAX; }
   mds::LogPrefix lastCheckpoint() override { return checkpoint_; }
-  void keepLogFrom(uint64_t) override {}
+  void keepLogFrom(uint64_t index) override { keptFrom_ = index; }
+  mds::Retention retention(uint64_t) override { return {}; }
+  mds::LogTerms retainedTerms() override;
+  uint64_t firstCachedIndex() override;
+  kj::Promise<std::vector<mds::LogEntry>> readRange(uint64_t firstIndex, size_t count,
+                                                    size_t bytesMax) override;
   mds::Room room() override { return mds::Room::kPlenty; }
   kj::Promise<void> lookForRoom() override { return kj::READY_NOW; }
 
@@ -54,6 +59,7 @@ class DiskStorage final : public mds::ReplicaStorage, private kj::TaskSet::Error
   test::Random& random_;
   mds::MemStore store_;
   mds::LogPrefix checkpoint_;
+  uint64_t keptFrom_ = 0;
   std::deque<std::function<void()>> jobs_;
   mds::Condition more_;
   kj::TaskSet tasks_;

@@ -50,6 +50,7 @@ struct Letter {
   head @2 :Data;             # src/mds/replica/raft/consensus_message.cc
   entries @3 :List(LogEntry);
   known @4 :KnownIdentity;   # in the first message of a connection, and after each change
+  keepFrom @5 :UInt64;       # from the leader: retain the log from this entry on; 0: an older program
 }
 
 struct Moment {

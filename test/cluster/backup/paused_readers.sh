@@ -89,6 +89,7 @@ has_finished() { [ "$(finished)" -gt "$before" ]; }
 has_begun() { [ -d "$cluster/$lagging/mdt.copy" ] || has_finished; }
 minicluster kill "$lagging"
 write_round 4 2100
+rm -f "$cluster"/mds*/mdt/log/*.retained # forces a copy
 minicluster start "$lagging"
 until_true 60 has_begun
 freeze "$lagging"

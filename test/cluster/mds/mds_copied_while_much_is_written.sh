@@ -4,7 +4,7 @@
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 1
 
-write_much() { # FIRST LAST: 60 kB of metadata each; the log keeps 32 MiB
+write_much() { # FIRST LAST: 60 kB of metadata each; the log has 32 MiB and its retained segments
   python3 - "$mnt" "$@" <<'EOF'
 import os, sys
 from concurrent.futures import ThreadPoolExecutor
@@ -23,6 +23,7 @@ finished() { grep -c "copied [0-9]* MiB of metadata" "$cluster/log/mds2.log" || 
 before=$(copies) finished_before=$(finished)
 minicluster kill mds2
 write_much 0 3000
+rm -f "$cluster"/mds*/mdt/log/*.retained # forces a copy
 minicluster start mds2
 # A replica that is frozen while it connects, or for more than 30 s, times out and rightly starts again.
 begun() { [ -d "$cluster/mds2/mdt.copy" ] || [ "$(finished)" -gt "$finished_before" ]; }

@@ -14,7 +14,7 @@ refuses() { # WORDS COMMAND...
   [[ $said == *"$words"* ]] || fail "'$said' does not say '$words'"
 }
 
-# More than the log keeps: 32 MiB.
+# More than the 32 MiB that the log has without its retained segments.
 away=$(address mds2)
 minicluster kill mds2
 python3 - "$mnt" <<'EOF'
@@ -25,6 +25,7 @@ for number in range(1000):
     os.close(os.open(path, os.O_CREAT | os.O_EXCL))
     os.setxattr(path, "user.much", value)
 EOF
+rm -f "$cluster"/mds*/mdt/log/*.retained
 minicluster start mds2
 filled() { grep -q "^$away *voter *[1-9][0-9][0-9]" <(status); }
 until_true 60 filled

@@ -52,7 +52,24 @@ class MemReplicaStorage final : public ReplicaStorage {
   std::optional<LogEntry> head(uint64_t index) override { return read(index); }
   size_t entryBytesMax() override { return SIZE_MAX; }
   LogPrefix lastCheckpoint() override { return checkpoint_; }
-  void keepLogFrom(uint64_t) override {}
+  void keepLogFrom(uint64_t index) override { keptFrom = index; }
+  Retention retention(uint64_t) override { return reportedRetention; }
+  LogTerms retainedTerms() override { return {.firstIndex = firstIndex_}; }
+  uint64_t firstCachedIndex() override { return cachesLog ? firstIndex_ : lastIndex() + 1; }
+  kj::Promise<std::vector<LogEntry>> readRange(uint64_t first, size_t count, size_t) override {
+    std::vector<LogEntry> entries;
+    while (entries.size() < count) {
+      auto entry = read(first + entries.size());
+      if (!entry) break;
+      entries.push_back(*entry);
+    }
+    rangeEntriesRead += entries.size();
+    return entries;
+  }
+  uint64_t keptFrom = UINT64_MAX, rangeEntriesRead = 0;
+  Retention reportedRetention;
+  bool cachesLog = true;
+
   Room room() override { return room_; }
   kj::Promise<void> lookForRoom() override { return kj::READY_NOW; }
   void setRoom(Room room) { room_ = room; }

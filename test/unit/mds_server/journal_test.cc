@@ -264,37 +264,6 @@ TEST_CASE("a log that is opened again and again before any checkpoint does not r
   }
 }
 
-TEST_CASE("the log is kept for others who want it, up to a limit, and is short again afterwards") {
-  TempDir dir;
-  SegmentLogOptions options{
-      .segmentBytes = kSegmentBytes, .segmentsLeast = 3, .segmentsMax = 4, .segmentsKeptMax = 12};
-  SegmentLog log(dir.path() + "/log", 0, options);
-  uint64_t index = 0;
-  auto writeSegments = [&](int count) {
-    for (int i = 0; i < count; ++i) {
-      auto bytes = std::make_shared<std::string>(log.entryBytesMax(), 'x');
-      log.append(++index, {{.term = 1, .bytes = bytes}});
-      log.cut(index);
-    }
-  };
-  auto segments = [&] {
-    return std::distance(std::filesystem::directory_iterator(dir.path() + "/log"), {});
-  };
-  writeSegments(3);
-  const uint64_t wanted = index + 1;
-  log.keepFrom(wanted);
-  writeSegments(6);
-  CHECK(log.firstIndex() <= wanted);
-  CHECK(log.read(wanted).value().bytes->size() == log.entryBytesMax());
-  writeSegments(20);
-  CHECK(log.firstIndex() > wanted);
-  CHECK(segments() == 12);
-  log.keepFrom(UINT64_MAX);
-  writeSegments(20);
-  CHECK(segments() == 4);
-  CHECK(log.read(index).has_value());
-}
-
 TEST_CASE("commands survive being written down") {
   auto all = oneOfEachOperation();
   REQUIRE(all.size() == std::variant_size_v<Operation>);

@@ -361,6 +361,82 @@ TEST_CASE(
   }
 }
 
+void makeAll(Replicas& all, Replicas::Node& leader, int count) {
+  for (int i = 0; i < count; ++i) {
+    auto made = all.make(leader, "d" + std::to_string(all.made));
+    all.until([&] { return made.poll(all.io.waitScope); });
+  }
+}
+
+TEST_CASE("every replica retains what an absent one lacks, and it gets each entry once") {
+  Replicas all(3);
+  all.copies = false;
+  auto& first = all.awaitLeader();
+  auto& absent = *all.nodes[first.self.id % 3];
+  auto& other = *all.nodes[absent.self.id % 3];
+  makeAll(all, first, 2);
+  all.advance(1 * kj::SECONDS);
+  absent.kill();
+  const uint64_t has = absent.storage->lastIndex();
+  makeAll(all, first, 20);
+  CHECK(first.storage->keptFrom == has);
+  CHECK(other.storage->keptFrom == has);
+
+  first.kill();
+  first.storage->cachesLog = other.storage->cachesLog = false;
+  first.start();
+  auto& second = all.awaitLeader();
+  all.advance(1 * kj::SECONDS);
+  CHECK(first.storage->keptFrom <= has);
+  CHECK(other.storage->keptFrom <= has);
+  const uint64_t readBefore = second.storage->rangeEntriesRead;
+  all.advance(2 * kj::SECONDS);
+  CHECK(second.storage->rangeEntriesRead == readBefore);
+
+  absent.start();
+  all.until([&] { return absent.names() == 22; });
+  CHECK(second.storage->rangeEntriesRead - readBefore == second.storage->lastIndex() - has);
+  all.until([&] { return first.storage->keptFrom > has && other.storage->keptFrom > has; });
+}
+
+TEST_CASE("a replica gets a copy if the retained log is dropped while nothing is written") {
+  Replicas all(3);
+  auto& leader = all.awaitLeader();
+  auto& absent = *all.nodes[leader.self.id % 3];
+  makeAll(all, leader, 2);
+  absent.kill();
+  makeAll(all, leader, 5);
+  leader.storage->cut();
+  absent.start();
+  all.until([&] { return absent.names() == 7; });
+}
+
+TEST_CASE("writers keep pace with a copy that is short of log, but not with a dead copier") {
+  Replicas all(3);
+  auto& leader = all.awaitLeader();
+  auto& copier = *all.nodes[leader.self.id % 3];
+  copier.kill();
+  makeAll(all, leader, 2);
+  const uint64_t from = leader.replica->appliedIndex();
+  const auto progress = [&](uint64_t bytes) {
+    leader.replica->copying(copier.self.id, from, bytes);
+  };
+  progress(0);
+  makeAll(all, leader, 2);  // half of the limit is not used yet
+
+  leader.storage->reportedRetention = {.bytes = kGiB / 2, .limitBytes = kGiB, .storeBytes = kGiB};
+  auto slowed = all.make(leader, "slowed");
+  for (int i = 0; i < 20; ++i) {
+    progress(0);
+    all.advance(100 * kj::MILLISECONDS);
+  }
+  CHECK(!slowed.poll(all.io.waitScope));
+  progress(4 * kKiB);
+  all.advance(100 * kj::MILLISECONDS);
+  CHECK(slowed.poll(all.io.waitScope));
+  makeAll(all, leader, 30);
+}
+
 TEST_CASE("an empty replica asks for a copy of the store") {
   Replicas all(1);
   all.copies = false;

@@ -64,6 +64,7 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   snapshot_ = prefixOf(*store_->snapshot());
   auto logOptions = options_.log;
   logOptions.needsCut = [this] { askForCheckpoint(); };
+  logOptions.retention.storeBytes = [this] { return store_->fileBytes(); };
   log_ = std::make_unique<SegmentLog>(directory_ + "/log", snapshot_.last.index, logOptions);
   KJ_REQUIRE(last.has_value() || log_->lastIndex() <= snapshot_.last.index,
              "the log exists, but its checkpoint is missing", directory_ + "/checkpoint");
@@ -147,6 +148,7 @@ void Journal::checkpointForever() {
     }
     auto failure = kj::runCatchingExceptions([&] {
       if (asked || changed()) saveCheckpoint(false);
+      log_->retained().trim();
     });
     KJ_IF_MAYBE (exception, failure) {
       // What the disk has lost it may not report a second time.

@@ -50,7 +50,7 @@ class Journal {
   // unknown.
   void append(uint64_t firstIndex, const std::vector<LogEntry>& entries);
   void saveVote(const Vote& vote);  // any thread
-  void keepLogFrom(uint64_t index) { log_->keepFrom(index); }
+  RetainedLog& retainedLog() { return log_->retained(); }
 
   // Any thread. Throws kj::Exception when the disk refuses: give up.
   void checkpoint();

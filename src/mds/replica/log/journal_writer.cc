@@ -24,6 +24,7 @@ JournalWriter::JournalWriter(Journal& journal, StorageTimers* timers)
     std::abort();
   });
   writer_ = std::thread([this] { write(); });
+  reader_ = std::thread([this] { readForever(); });
 }
 
 JournalWriter::~JournalWriter() noexcept(false) {
@@ -32,7 +33,9 @@ JournalWriter::~JournalWriter() noexcept(false) {
     stopping_ = true;
   }
   wake_.notify_one();
+  wakeReader_.notify_one();
   writer_.join();
+  reader_.join();
 }
 
 // ---- event loop ----
@@ -96,6 +99,47 @@ kj::Promise<void> JournalWriter::lookForRoom() {
   return perform([this] { look(); });
 }
 
+kj::Promise<std::vector<LogEntry>> JournalWriter::readRange(uint64_t firstIndex, size_t count,
+                                                            size_t bytesMax) {
+  struct Read {
+    std::vector<LogEntry> entries;
+    kj::Own<kj::PromiseFulfiller<std::vector<LogEntry>>> fulfiller;
+  };
+  auto pair = kj::newPromiseAndFulfiller<std::vector<LogEntry>>();
+  auto work = std::make_shared<Read>(Read{{}, kj::mv(pair.fulfiller)});
+  std::lock_guard lock(mutex_);
+  reads_.push_back({[this, work, firstIndex, count, bytesMax] {
+                      work->entries = journal_.log().readRange(firstIndex, count, bytesMax);
+                    },
+                    [work] { work->fulfiller->fulfill(kj::mv(work->entries)); }});
+  wakeReader_.notify_one();
+  return kj::mv(pair.promise);
+}
+
+// ---- reader thread ----
+
+void JournalWriter::readForever() {
+  for (std::unique_lock lock(mutex_);;) {
+    wakeReader_.wait(lock, [this] { return stopping_ || !reads_.empty(); });
+    if (stopping_) return;
+    Job job = std::move(reads_.front());
+    reads_.pop_front();
+    lock.unlock();
+    job.act();
+    lock.lock();
+    done_.push_back(std::move(job));
+    ring();
+  }
+}
+
+// mutex_ held.
+void JournalWriter::ring() {
+  KJ_IF_MAYBE (bell, bell_) {
+    (*bell)->fulfill();
+    bell_ = nullptr;
+  }
+}
+
 // ---- writer thread ----
 
 void JournalWriter::write() {
@@ -117,14 +161,12 @@ void JournalWriter::write() {
     done_.push_back(std::move(job));
     // What belongs together is answered together: the bell waits for the last one.
     if (!queued_.empty() && done_.size() < 2) continue;
-    KJ_IF_MAYBE (bell, bell_) {
-      (*bell)->fulfill();
-      bell_ = nullptr;
-    }
+    ring();
   }
 }
 
 void JournalWriter::look() {
+  journal_.retainedLog().yieldSpace();
   auto room = journal_.store().makeRoom();
   if (room != Room::kPlenty) {
     // What was freed since the last checkpoint can be used only after the next. A full store is

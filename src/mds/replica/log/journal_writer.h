@@ -1,5 +1,6 @@
 // The thread that writes an MDT: what the event loop wants done with the journal and its store, one
-// after the other. Made, called and destroyed on one event loop.
+// after the other. A second thread reads old log entries. Made, called and destroyed on one event
+// loop.
 #pragma once
 
 #include <atomic>
@@ -31,7 +32,12 @@ class JournalWriter final : public ReplicaStorage {
   std::optional<LogEntry> head(uint64_t index) override { return journal_.log().head(index); }
   size_t entryBytesMax() override { return journal_.log().entryBytesMax(); }
   LogPrefix lastCheckpoint() override { return journal_.lastCheckpoint(); }
-  void keepLogFrom(uint64_t index) override { journal_.keepLogFrom(index); }
+  void keepLogFrom(uint64_t index) override { journal_.retainedLog().keepFrom(index); }
+  Retention retention(uint64_t from) override { return journal_.retainedLog().retention(from); }
+  LogTerms retainedTerms() override { return journal_.log().retainedTerms(); }
+  uint64_t firstCachedIndex() override { return journal_.log().firstCachedIndex(); }
+  kj::Promise<std::vector<LogEntry>> readRange(uint64_t firstIndex, size_t count,
+                                               size_t bytesMax) override;
 
   kj::Promise<void> append(uint64_t firstIndex, std::vector<LogEntry> entries) override;
   kj::Promise<std::vector<Applied>> apply(uint64_t index, LogEntry entry,
@@ -47,6 +53,8 @@ class JournalWriter final : public ReplicaStorage {
   void add(Job job);
   kj::Promise<void> perform(std::function<void()> act);  // resolves when that is done
   void write();
+  void readForever();
+  void ring();
   void look();
   std::vector<Applied> applyWhenThereIsRoom(uint64_t index, const LogEntry& entry,
                                             const std::vector<Command>& commands);
@@ -58,14 +66,16 @@ class JournalWriter final : public ReplicaStorage {
 
   std::mutex mutex_;              // over what follows, to bell_
   std::condition_variable wake_;  // of the writer
+  std::condition_variable wakeReader_;
   std::deque<Job> queued_, done_;
+  std::deque<Job> reads_;  // at most one for each replica
   bool stopping_ = false;
   // Rung by the writer when done_ stops being empty: one hop between threads for what is done
   // together.
   kj::Maybe<kj::Own<kj::CrossThreadPromiseFulfiller<void>>> bell_;
 
   kj::Promise<void> answering_;
-  std::thread writer_;
+  std::thread writer_, reader_;
 };
 
 }  // namespace trainfs::mds

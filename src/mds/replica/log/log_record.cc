@@ -90,6 +90,19 @@ std::string encodeLogRecord(const LogRecord& record, uint64_t seed) {
   return bytes;
 }
 
+std::optional<LogPosition> peekFirstEntry(std::string_view segment, uint64_t seed) {
+  if (segment.size() < kSegmentPeekBytes) return std::nullopt;
+  const auto record = segment.substr(kSegmentHeadBytes);
+  Reader head(record);
+  if (head.get<uint32_t>() != kRecordMagic) return std::nullopt;
+  head.get<uint32_t>();  // the payload's bytes
+  const auto index = head.get<uint64_t>();
+  head.get<uint32_t>();  // the number of entries
+  if (head.get<uint32_t>() != checkOf(record, seed)) return std::nullopt;
+  head.get<uint64_t>();  // the payload's checksum
+  return LogPosition{index, head.get<uint64_t>()};
+}
+
 std::optional<LogRecord> LogRecordReader::recordAt(size_t offset, size_t& bytes) const {
   auto headBytes = segment_.substr(offset, kLogRecordHeadBytes);
   Reader head(headBytes);

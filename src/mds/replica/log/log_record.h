@@ -42,6 +42,11 @@ inline constexpr size_t kLogRecordHeadBytes = 32, kLogEntryHeadBytes = 16;
 size_t logRecordBytes(size_t entries, size_t entryBytes);
 std::string encodeLogRecord(const LogRecord& record, uint64_t seed);
 
+// The first entry of a segment, from its first kSegmentPeekBytes. No checksum covers the term.
+inline constexpr size_t kSegmentPeekBytes =
+    kSegmentHeadBytes + kLogRecordHeadBytes + kLogEntryHeadBytes;
+std::optional<LogPosition> peekFirstEntry(std::string_view segment, uint64_t seed);
+
 // Reads the records of a segment one after the other.
 class LogRecordReader {
  public:

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "mds/replica/log/batch.h"
+#include "mds/replica/log/retention.h"
 #include "mds/state/model/command.h"
 #include "mds/state/model/log_entry.h"
 #include "mds/state/store/store.h"
@@ -36,6 +37,13 @@ class ReplicaStorage {
   // Others still want the log from there on: it is cut later, as long as there is room. UINT64_MAX:
   // nobody does.
   virtual void keepLogFrom(uint64_t index) = 0;
+  virtual Retention retention(uint64_t fromIndex) = 0;
+  // The oldest part of the log, which the checkpoint covers. Only readRange() finds its entries.
+  virtual LogTerms retainedTerms() = 0;
+  virtual uint64_t firstCachedIndex() = 0;  // read() needs no disk from there on
+  // As SegmentLog::readRange(). It neither waits for other calls nor delays them.
+  virtual kj::Promise<std::vector<LogEntry>> readRange(uint64_t firstIndex, size_t count,
+                                                       size_t bytesMax) = 0;
 
   // In place of what the log has from firstIndex on. Resolves when they are durable.
   virtual kj::Promise<void> append(uint64_t firstIndex, std::vector<LogEntry> entries) = 0;

@@ -23,7 +23,7 @@ std::string_view bytesOf(const LogEntry& entry) {
 }
 
 constexpr std::string_view kUnfinished = ".new";
-constexpr uint64_t kFirstName = 1000;  // names of one length, in the order in which they were made
+constexpr uint64_t kFirstName = 1000;  // names of one length
 constexpr auto kRoomPause = std::chrono::seconds(1);
 constexpr size_t kLogPageBytes = 4096;
 
@@ -44,13 +44,18 @@ void writeOn(int fd, uint64_t at, std::string bytes, uint64_t fileBytes, const s
 
 SegmentLog::SegmentLog(std::string directory, uint64_t appliedIndex,
                        const SegmentLogOptions& options)
-    : directory_(std::move(directory)), options_(options) {
+    : directory_(std::move(directory)), options_(options),
+      retained_(directory_, options.segmentBytes, options.retention) {
   if (mkdir(directory_.c_str(), 0700) == 0)
     syncDirectory(std::filesystem::path(directory_).parent_path());
   else
     KJ_REQUIRE(errno == EEXIST, "cannot create the log directory", directory_, errno);
   openSegments();
   load(appliedIndex);
+  if (places_.empty())
+    retained_.load(0, {});
+  else
+    retained_.load(places_.front().segment->sequence, {firstIndex_, places_.front().entry.term});
   while (segments_.size() < options_.segmentsLeast) makeSegment();
 }
 
@@ -87,10 +92,10 @@ void SegmentLog::openSegments() {
 // records.
 void SegmentLog::makeSegment() {
   auto segment = std::make_shared<Segment>();
-  uint64_t name = kFirstName;
-  if (!segments_.empty())
-    name = std::stoull(std::filesystem::path(segments_.back()->path).filename()) + 1;
-  segment->path = directory_ + "/" + std::to_string(name);
+  for (uint64_t name = kFirstName;; ++name) {
+    segment->path = directory_ + "/" + std::to_string(name);
+    if (std::ranges::count(segments_, segment->path, &Segment::path) == 0) break;
+  }
   auto fresh = segment->path + std::string(kUnfinished);
   KJ_SYSCALL(segment->fd = ::open(fresh.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600),
              fresh);
@@ -179,7 +184,7 @@ void SegmentLog::enter(uint64_t index, Place place) {
     if (recent_ > 0) --recent_, recentBytes_ -= places_.back().bytes;
     places_.pop_back();
   }
-  if (place.entry.bytes != nullptr) ++recent_, recentBytes_ += place.bytes;
+  if (place.entry.bytes != nullptr || recent_ > 0) ++recent_, recentBytes_ += place.bytes;
   places_.push_back(std::move(place));
   forgetOld();
 }
@@ -198,7 +203,17 @@ size_t SegmentLog::entryBytesMax() const {
 
 uint64_t SegmentLog::firstIndex() const {
   std::lock_guard lock(mutex_);
-  return firstIndex_;
+  return retained_.firstIndex().value_or(firstIndex_);
+}
+
+uint64_t SegmentLog::firstCachedIndex() const {
+  std::lock_guard lock(mutex_);
+  return firstIndex_ + places_.size() - recent_;
+}
+
+LogTerms SegmentLog::retainedTerms() const {
+  std::lock_guard lock(mutex_);
+  return retained_.terms().value_or(LogTerms{.firstIndex = firstIndex_});
 }
 
 uint64_t SegmentLog::lastIndex() const {
@@ -227,6 +242,23 @@ std::optional<LogEntry> SegmentLog::read(uint64_t index) const {
   if (XXH3_64bits(bytes.data(), bytes.size()) != place->sum) return std::nullopt;
   place->entry.bytes = std::make_shared<std::string>(std::move(bytes));
   return std::move(place->entry);
+}
+
+std::vector<LogEntry> SegmentLog::readRange(uint64_t firstIndex, size_t count,
+                                            size_t bytesMax) const {
+  std::vector<LogEntry> entries;
+  for (size_t bytes = 0; entries.size() < count && bytes < bytesMax;) {
+    const uint64_t index = firstIndex + entries.size();
+    std::optional<LogEntry> entry;
+    const auto failure = kj::runCatchingExceptions([&] {
+      entry = read(index);
+      if (!entry) entry = retained_.read(index);
+    });
+    if (failure != nullptr || !entry) break;
+    bytes += bytesOf(*entry).size();
+    entries.push_back(std::move(*entry));
+  }
+  return entries;
 }
 
 // ---- writing ----
@@ -314,49 +346,59 @@ void SegmentLog::takeFree() {
   for (;;) {
     std::unique_lock lock(mutex_);
     freeWhatIsCut();
-    auto cutOnes = std::ranges::count_if(segments_, [&](auto& each) { return isCut(*each); });
-    bool full = oldest(false) == nullptr;
+    const auto freeOnes = std::ranges::count(segments_, true, &Segment::free);
+    auto next = oldestFree();
     lock.unlock();
-    if (cutOnes <= 2) options_.needsCut();
-    size_t most = cutOnes > 0 ? options_.segmentsKeptMax : options_.segmentsMax;
-    bool made = full && segments_.size() < most &&
-                kj::runCatchingExceptions([&] { makeSegment(); }) == nullptr;
+    if (freeOnes <= 2) options_.needsCut();
+    if (next && retain(next)) continue;
+    if (!next && segments_.size() < options_.segmentsMax &&
+        kj::runCatchingExceptions([&] { makeSegment(); }) == nullptr)
+      continue;
+    if (next && next->sequence != 0) retained_.clear();  // a gap follows them
     lock.lock();
-    if (auto next = oldest(full && !made)) {
+    if (!next) {
+      cut_.wait_for(lock, kRoomPause, [&] { return oldestFree() != nullptr; });
+    } else if (segments_.size() > options_.segmentsMax) {
+      forget(*next);
+      std::erase(segments_, next);
+      lock.unlock();
+      unlink(next->path.c_str());  // or it is there again after the next start
+    } else {
       current_ = std::move(next);
       current_->free = false;
-      lock.unlock();
-      return removeSurplus();
+      return;
     }
-    cut_.wait_for(lock, kRoomPause, [&] { return oldest(true) != nullptr; });
   }
 }
 
-// The store has all of it. mutex_ held.
-bool SegmentLog::isCut(const Segment& segment) const {
-  return segment.free || (&segment != current_.get() && segment.lastIndex <= cutTo_);
+// Replaces a free segment by a new one, if other replicas need its entries. The new one comes
+// first, so that a full disk never leaves the log with fewer segments.
+bool SegmentLog::retain(const std::shared_ptr<Segment>& segment) {
+  const auto isOlder = [&](const auto& other) {
+    return other->lastIndex != 0 && other->sequence < segment->sequence;
+  };
+  if (segment->lastIndex == 0 || std::ranges::any_of(segments_, isOlder) ||
+      !retained_.makeRoomFor(segment->lastIndex))
+    return false;
+  if (segments_.size() <= options_.segmentsMax &&
+      kj::runCatchingExceptions([&] { makeSegment(); }) != nullptr)
+    return false;
+  LogTerms terms{.firstIndex = firstIndex_};
+  for (size_t i = 0; i < places_.size() && places_[i].segment == segment; ++i)
+    terms.extendTo({firstIndex_ + i, places_[i].entry.term});
+  if (!retained_.add(segment->path, {segment->sequence, std::move(terms)})) return false;
+  std::lock_guard lock(mutex_);
+  forget(*segment);
+  std::erase(segments_, segment);
+  return true;
 }
 
-// Of those that may be used again. mutex_ held.
-std::shared_ptr<SegmentLog::Segment> SegmentLog::oldest(bool evenKept) const {
+// mutex_ held.
+std::shared_ptr<SegmentLog::Segment> SegmentLog::oldestFree() const {
   std::shared_ptr<Segment> oldest;
   for (auto& segment : segments_)
-    if (segment->free || (evenKept && isCut(*segment)))
-      if (!oldest || segment->sequence < oldest->sequence) oldest = segment;
+    if (segment->free && (!oldest || segment->sequence < oldest->sequence)) oldest = segment;
   return oldest;
-}
-
-// Those that were made while others wanted the log, one at a time.
-void SegmentLog::removeSurplus() {
-  std::shared_ptr<Segment> surplus;
-  {
-    std::lock_guard lock(mutex_);
-    if (segments_.size() > options_.segmentsMax) surplus = oldest(false);
-    if (!surplus) return;
-    forget(*surplus);
-    std::erase(segments_, surplus);
-  }
-  unlink(surplus->path.c_str());  // or it is there again after the next start
 }
 
 void SegmentLog::cut(uint64_t appliedIndex) {
@@ -365,15 +407,10 @@ void SegmentLog::cut(uint64_t appliedIndex) {
   freeWhatIsCut();
 }
 
-void SegmentLog::keepFrom(uint64_t index) {
-  std::lock_guard lock(mutex_);
-  if (std::exchange(keptFrom_, index) < index) freeWhatIsCut();
-}
-
 // mutex_ held.
 void SegmentLog::freeWhatIsCut() {
   for (auto& segment : segments_)
-    if (isCut(*segment) && segment->lastIndex < keptFrom_) segment->free = true;
+    if (segment != current_ && segment->lastIndex <= cutTo_) segment->free = true;
   cut_.notify_all();
 }
 

@@ -1,6 +1,6 @@
 // The log's files: segments of one size, written once when they are made and then used again and
 // again, so that a write never changes a file's size and making it durable is one flush.
-// Entries stay readable until their segment is used again, for replicas that are behind.
+// A segment that other replicas still need goes to the RetainedLog instead of being used again.
 // append() and sync() belong to the log's writer; the rest may be called on any thread.
 #pragma once
 
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "mds/replica/log/log_record.h"
+#include "mds/replica/log/retained_log.h"
 
 namespace trainfs::mds {
 
@@ -24,12 +25,11 @@ struct SegmentLogOptions {
   size_t segmentsLeast = 4;
   // Beyond, append() waits for cut().
   size_t segmentsMax = 32;
-  // The same while some are only kept for others, see keepFrom(): then the oldest of those go.
-  size_t segmentsKeptMax = 256;
   // The newest entries are kept in memory, too, as long as they have no more bytes than this.
   uint64_t recentBytesMax = 4 * kMiB;
   // Called by append() when at most one of segmentsLeast is free: time for a checkpoint, and cut().
   std::function<void()> needsCut = [] {};
+  RetentionOptions retention = {};
 };
 
 class SegmentLog {
@@ -47,7 +47,13 @@ class SegmentLog {
   // Of what can be read; lastIndex() is one less than firstIndex() if that is nothing.
   uint64_t firstIndex() const;
   uint64_t lastIndex() const;
-  // Nothing: its segment was used again.
+  uint64_t firstCachedIndex() const;  // read() needs no disk from there on
+  // The retained entries, which only readRange() finds. They end where the others begin.
+  LogTerms retainedTerms() const;
+  // Up to `count` entries, and no further one after `bytesMax`. It ends before an entry that is
+  // gone or cannot be read. The caller must check their terms.
+  std::vector<LogEntry> readRange(uint64_t firstIndex, size_t count, size_t bytesMax) const;
+  // Nothing: its segment was used again or is retained.
   std::optional<LogEntry> read(uint64_t index) const;
   // Without looking at the disk: its bytes may be missing.
   std::optional<LogEntry> head(uint64_t index) const;
@@ -60,9 +66,7 @@ class SegmentLog {
 
   // The store is durable up to this index: segments without newer entries may be used again.
   void cut(uint64_t appliedIndex);
-  // But not those with entries from this index on, which others still want, as long as there is
-  // room. UINT64_MAX: nobody does. Any thread.
-  void keepFrom(uint64_t index);
+  RetainedLog& retained() { return retained_; }
 
  private:
   struct Segment {
@@ -88,10 +92,9 @@ class SegmentLog {
   void makeSegment();
   void startSegment();
   void takeFree();
-  bool isCut(const Segment& segment) const;
-  std::shared_ptr<Segment> oldest(bool evenKept) const;
+  bool retain(const std::shared_ptr<Segment>& segment);
+  std::shared_ptr<Segment> oldestFree() const;
   void freeWhatIsCut();
-  void removeSurplus();
   void forget(const Segment& segment);
   std::optional<Place> placeOf(uint64_t index) const;
   size_t thatFit(std::span<const LogEntry> entries) const;
@@ -101,11 +104,12 @@ class SegmentLog {
 
   const std::string directory_;
   const SegmentLogOptions options_;
+  RetainedLog retained_;
   mutable std::mutex
       mutex_;  // over what follows, to current_; the writer reads what only it changes
   std::condition_variable cut_;
   std::vector<std::shared_ptr<Segment>> segments_;
-  uint64_t cutTo_ = 0, keptFrom_ = UINT64_MAX;
+  uint64_t cutTo_ = 0;
   uint64_t firstIndex_ = 1;
   std::deque<Place> places_;
   size_t recent_ = 0;  // of the places, those at the end that have their bytes

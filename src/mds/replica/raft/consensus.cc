@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "mds/replica/raft/consensus_message.h"
+#include "mds/replica/raft/raft_trail.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
@@ -228,13 +229,16 @@ void Consensus::Library::placeChanges(Change open, const Effects& effects) {
 }
 
 Consensus::Effects Consensus::start(Instant now, const Vote& vote, const LogPrefix& snapshot,
-                                    uint64_t firstIndex, std::vector<LogEntry> entries) {
+                                    uint64_t firstIndex, std::vector<LogEntry> entries,
+                                    const LogTerms& retained) {
   KJ_REQUIRE(
       firstIndex + entries.size() > snapshot.last.index && firstIndex <= snapshot.last.index + 1,
       "the Raft log does not match the metadata store", firstIndex, entries.size(),
       snapshot.last.index);
   startedAt_ = now;
   library_->snapshot = snapshot;
+  entries.insert(entries.begin(), retained.ends.size(), LogEntry{});
+  for (size_t i = 0; i < retained.ends.size(); ++i) entries[i].term = retained.ends[i].term;
   Heads heads(entries);
   for (auto& head : heads.all) head.batch = nullptr;
   raft_event event{};
@@ -246,11 +250,12 @@ Consensus::Effects Consensus::start(Instant now, const Vote& vote, const LogPref
     metadata = toLibrary(snapshot);
     event.start.metadata = &metadata;
   }
-  event.start.start_index = firstIndex;
+  event.start.start_index = firstIndex - retained.ends.size();
   event.start.entries = heads.all.data();
   event.start.n_entries = static_cast<unsigned>(heads.all.size());
   auto effects = library_->step(now, event);
   raft_free(heads.batch);
+  widenTrail(library_->raft.trail, retained);
   return effects;
 }
 
@@ -377,62 +382,13 @@ std::optional<Consensus::Effects> Consensus::transfer(Instant now, ReplicaId to)
   return effects;
 }
 
-// ---- what is known ----
-
-bool Consensus::isLeader() const {
-  return library_->raft.state == RAFT_LEADER;
+void Consensus::forgetBefore(uint64_t index) {
+  auto& trail = library_->raft.trail;
+  shortenTrail(trail, std::min<uint64_t>(index, trail.snapshot.index + 1));
 }
 
-std::optional<Member> Consensus::leader() const {
-  raft_id id = 0;
-  const char* address = nullptr;
-  raft_leader(&library_->raft, &id, &address);
-  if (id == 0) return std::nullopt;
-  return Member{.id = id, .address = address};
-}
-
-Vote Consensus::vote() const {
-  return {.term = raft_current_term(&library_->raft), .votedFor = raft_voted_for(&library_->raft)};
-}
-
-Members Consensus::members() const {
-  return fromLibrary(library_->raft.configuration);
-}
-
-size_t Consensus::voters() const {
-  auto& configuration = library_->raft.configuration;
-  return std::count_if(configuration.servers, configuration.servers + configuration.n,
-                       [](auto& server) { return server.role == RAFT_VOTER; });
-}
-
-std::vector<ReplicaId> Consensus::voterIds() const {
-  auto& configuration = library_->raft.configuration;
-  std::vector<ReplicaId> ids;
-  ids.reserve(configuration.n);
-  for (unsigned i = 0; i < configuration.n; ++i)
-    if (configuration.servers[i].role == RAFT_VOTER) ids.push_back(configuration.servers[i].id);
-  return ids;
-}
-
-uint64_t Consensus::lastIndex() const {
-  return raft_last_index(&library_->raft);
-}
-
-uint64_t Consensus::committedIndex() const {
-  return raft_commit_index(&library_->raft);
-}
-
-Consensus::Instant Consensus::timeoutAt() const {
-  return Instant(raft_timeout(&library_->raft));
-}
-
-bool Consensus::isTransferring() const {
-  return raft_transferee(&library_->raft) != 0;
-}
-
-uint64_t Consensus::matchIndex(ReplicaId replica) const {
-  raft_index index = 0;
-  return raft_match_index(&library_->raft, replica, &index) == 0 ? index : 0;
+struct raft& Consensus::state() const {
+  return library_->raft;
 }
 
 }  // namespace trainfs::mds

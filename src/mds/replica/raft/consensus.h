@@ -13,8 +13,10 @@
 #include <string_view>
 #include <vector>
 
+#include "mds/replica/log/retention.h"
 #include "mds/state/model/log_entry.h"
 
+struct raft;
 struct raft_message;
 
 namespace trainfs::mds {
@@ -60,9 +62,9 @@ class Consensus {
   };
 
   // The first step. `entries`: all that the log has from firstIndex on, up to the snapshot at
-  // least. A log without a snapshot begins with its members.
+  // least. A log without a snapshot begins with its members. `retained` precedes `entries`.
   Effects start(Instant now, const Vote& vote, const LogPrefix& snapshot, uint64_t firstIndex,
-                std::vector<LogEntry> entries);
+                std::vector<LogEntry> entries, const LogTerms& retained = {});
   Effects timeout(Instant now);  // at timeoutAt()
   // Never below Options::electionTimeout.
   void setElectionTimeout(std::chrono::milliseconds timeout);
@@ -78,6 +80,8 @@ class Consensus {
   Effects membersApplied(Instant now, uint64_t index, const Members& members);
   // The store is durable up to there, which is committed, and the log begins at firstIndex now.
   Effects compacted(Instant now, const LogPrefix& snapshot, uint64_t firstIndex);
+  // The entries before this index cannot be sent. It affects only those that a snapshot covers.
+  void forgetBefore(uint64_t index);
   // As the leader: another one shall be it; 0: any. Nothing: it cannot be.
   std::optional<Effects> transfer(Instant now, ReplicaId to);
 
@@ -93,9 +97,14 @@ class Consensus {
   bool isTransferring() const;
   // As the leader: up to where that replica is known to have the log.
   uint64_t matchIndex(ReplicaId replica) const;
+  std::vector<ReplicaId> followerIds() const;  // the other replicas that get the log
+  uint64_t termOf(uint64_t index) const;       // 0: the log does not have that entry
+  // As the leader: the head of a message with the entries after `after`, whose term is known.
+  std::string appendHead(uint64_t after, size_t entries) const;
 
  private:
   struct Library;
+  struct raft& state() const;
   bool mayHaveForgottenLeader(Instant now, const raft_message& message) const;
   bool isOverdue(const raft_message& message) const;
   void skipKnown(raft_message& message, std::vector<LogEntry>& entries) const;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "mds/replica/raft/election_patience.h"
+#include "mds/replica/log/log_record.h"
 #include "mds/state/model/command_record.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
@@ -26,8 +27,7 @@ constexpr uint64_t kApplyingMax = 256;
 constexpr size_t kLetterBytesMax = 8 * kMiB;
 // The library keeps the head of each entry until it is told that the log is shorter.
 constexpr uint64_t kCompactEvery = 4096;
-// A replica that copies the store, or has, is waited for so long without a word.
-constexpr milliseconds kCopierPatience{60'000};
+constexpr kj::Duration kSlowedWritersPause = 5 * kj::MILLISECONDS;
 constexpr int kCatchUpRoundsMax = 10;
 constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
@@ -59,6 +59,11 @@ Replica::Replica(ReplicaStorage& storage, ReplicaPeers& peers, kj::Timer& timer,
                   .electionTimeout = options.electionTimeout,
                   .heartbeat = options.heartbeat,
                   .seed = options.seed}),
+      catchUp_(storage, consensus_,
+               {.now = [this] { return now(); },
+                .tailFirst = [this] { return tailFirst_; },
+                .send = std::bind_front(&Replica::sendLetter, this),
+                .compact = [this] { compact(); }}),
       tasks_(*this) {
   start();
   tasks_.add(watchTime());
@@ -79,7 +84,8 @@ void Replica::start() {
   auto snapshot = prefixOf(*storage_.store().snapshot());
   applied_ = asked_ = snapshot.last.index;
   tailFirst_ = storage_.lastIndex() + 1;
-  uint64_t first = storage_.firstIndex();
+  const LogTerms retained = storage_.retainedTerms();
+  const uint64_t first = retained.endIndex();
   std::vector<LogEntry> entries;
   for (uint64_t index = first; index < tailFirst_; ++index) {
     auto entry = storage_.head(index);
@@ -87,7 +93,7 @@ void Replica::start() {
     KJ_REQUIRE(entry.has_value(), "cannot read a log entry", index);
     entries.push_back(std::move(*entry));
   }
-  handle(consensus_.start(now(), storage_.vote(), snapshot, first, std::move(entries)));
+  handle(consensus_.start(now(), storage_.vote(), snapshot, first, std::move(entries), retained));
 }
 
 // ---- what consensus asks for ----
@@ -97,6 +103,7 @@ void Replica::handle(Consensus::Effects effects) {
   if (effects.voted) storage_.saveVote(consensus_.vote());
   if (effects.install) return noteCopyFrom(effects.installFrom);
   if (!effects.append.empty()) persist(effects.firstIndex, std::move(effects.append));
+  if (consensus_.isLeader()) catchUp_.updateRetention();
   for (auto& message : effects.messages) send(message);
   if (effects.roleChanged) noteRole();
   endHandOver();
@@ -126,20 +133,27 @@ std::optional<LogEntry> Replica::entryAt(uint64_t index) {
   return tail_.at(index - tailFirst_);
 }
 
-void Replica::send(const Consensus::Message& message) {
-  ReplicaLetter letter{.from = options_.self,
-                       .sent = {term(), static_cast<uint64_t>(preciseNow().count())},
-                       .heard = lastSent_[message.to],
-                       .head = message.head};
+void Replica::send(Consensus::Message& message) {
+  if (consensus_.isLeader()) catchUp_.withoutDiskReads(message);
+  std::vector<LogEntry> entries;
   for (size_t i = 0, bytes = 0; i < message.entries && bytes < kLetterBytesMax; ++i) {
     auto entry = entryAt(message.firstIndex + i);
     if (!entry) return compact();  // the receiver will get a snapshot
     if (entry->bytes != nullptr) bytes += entry->bytes->size();
-    letter.entries.push_back(std::move(*entry));
+    entries.push_back(std::move(*entry));
   }
-  if (letter.entries.size() < message.entries)
-    letter.head = withFewerEntries(message.head, letter.entries.size());
-  peers_.send({.id = message.to, .address = message.address}, std::move(letter));
+  if (entries.size() < message.entries)
+    message.head = withFewerEntries(message.head, entries.size());
+  sendLetter({.id = message.to, .address = message.address}, message.head, std::move(entries));
+}
+
+void Replica::sendLetter(const Member& to, std::string head, std::vector<LogEntry> entries) {
+  peers_.send(to, {.from = options_.self,
+                   .sent = {term(), static_cast<uint64_t>(preciseNow().count())},
+                   .heard = lastSent_[to.id],
+                   .head = std::move(head),
+                   .entries = std::move(entries),
+                   .keepFrom = catchUp_.keepFrom()});
 }
 
 void Replica::receive(ReplicaLetter letter) {
@@ -150,36 +164,17 @@ void Replica::receive(ReplicaLetter letter) {
     return;
   }
   auto leader = consensus_.leader();
-  if (leader && leader->id == letter.from.id && letter.sent.term == term())
+  if (leader && leader->id == letter.from.id && letter.sent.term == term()) {
     lastSent_[letter.from.id] = letter.sent;
+    catchUp_.follow(letter.keepFrom);
+  }
   if (consensus_.isLeader()) {
     auto& heard = heard_[letter.from.id];
     if (letter.heard.term == term()) heard = std::max(heard, milliseconds(letter.heard.at));
     heardMore_.notify();
   }
   handle(std::move(*effects));
-  if (auto copier = copiers_.find(letter.from.id); copier != copiers_.end()) {
-    // What it is still copying does not count, even if nothing was written since.
-    const uint64_t matched = consensus_.matchIndex(letter.from.id);
-    if (matched >= consensus_.committedIndex())
-      copiers_.erase(copier);
-    else
-      copier->second = {std::max(copier->second.has, matched), preciseNow()};
-    keepLogForOthers();
-  }
-}
-
-void Replica::copying(ReplicaId replica, uint64_t from) {
-  copiers_[replica] = {from, preciseNow()};
-  keepLogForOthers();
-}
-
-void Replica::keepLogForOthers() {
-  auto late = preciseNow() - kCopierPatience;
-  std::erase_if(copiers_, [&](auto& entry) { return entry.second.seen < late; });
-  uint64_t wanted = kNever;
-  for (auto& [replica, copier] : copiers_) wanted = std::min(wanted, copier.has + 1);
-  storage_.keepLogFrom(wanted);
+  if (consensus_.isLeader()) tasks_.add(catchUp_.feed(letter.from.id));
 }
 
 // Alone, what is asked for next is committed before it is done: the storage does one after the
@@ -267,10 +262,10 @@ void Replica::noteCopyFrom(ReplicaId replica) {
 
 // Entries whose place in the log was used again are in the last checkpoint.
 void Replica::compact() {
-  if (!copiers_.empty()) keepLogForOthers();
+  const uint64_t firstIndex = storage_.firstIndex();  // a later checkpoint covers it too
   auto snapshot = storage_.lastCheckpoint();
   if (snapshot.last.index <= consensus_.committedIndex())
-    handle(consensus_.compacted(now(), snapshot, storage_.firstIndex()));
+    handle(consensus_.compacted(now(), snapshot, firstIndex));
 }
 
 // Most steps put the timeout off, which is seen when the earlier one is over.
@@ -320,16 +315,21 @@ kj::Promise<void> Replica::proposeForever() {
       co_await storage_.lookForRoom();
       if (!mayPropose()) continue;
     }
-    auto batch = takeBatch();
+    const size_t allowedBytes = catchUp_.allowedBytes();
+    if (allowedBytes == 0) {
+      co_await timer_.afterDelay(kSlowedWritersPause);
+      continue;
+    }
+    auto batch = takeBatch(allowedBytes);
     refuseWhatGrows(batch);
     if (!batch.empty()) propose(std::move(batch));
   }
 }
 
-std::vector<Replica::Waiting> Replica::takeBatch() {
+std::vector<Replica::Waiting> Replica::takeBatch(size_t allowedBytes) {
   std::vector<Waiting> batch;
   size_t most = storage_.room() == Room::kPlenty ? kLogBatchMax : kLogReserveBatchMax;
-  size_t bytesMax = std::min(kLogBatchBytesMax, storage_.entryBytesMax());
+  size_t bytesMax = std::min({kLogBatchBytesMax, storage_.entryBytesMax(), allowedBytes});
   for (size_t bytes = 0; !waiting_.empty() && batch.size() < most;) {
     size_t next = waiting_.front().bytes.size();
     bytes += next + sizeof(uint32_t);  // see packCommands()
@@ -363,8 +363,9 @@ void Replica::refuseWhatGrows(std::vector<Waiting>& batch) {
 void Replica::propose(std::vector<Waiting> batch) {
   std::vector<std::string_view> bytes;
   for (auto& one : batch) bytes.push_back(one.bytes);
-  auto effects = consensus_.submit(now(), LogEntry::Kind::kCommands,
-                                   std::make_shared<std::string>(packCommands(bytes)));
+  auto packed = std::make_shared<std::string>(packCommands(bytes));
+  catchUp_.logged(logRecordBytes(1, packed->size()));
+  auto effects = consensus_.submit(now(), LogEntry::Kind::kCommands, std::move(packed));
   if (!effects) {
     for (auto& one : batch) one.answer->reject(deposed());
     return;

@@ -15,6 +15,7 @@
 #include "mds/base/condition.h"
 #include "mds/replica/log/log.h"
 #include "mds/replica/log/replica_storage.h"
+#include "mds/replica/raft/catch_up.h"
 #include "mds/replica/raft/consensus.h"
 
 namespace trainfs::mds {
@@ -44,6 +45,7 @@ struct ReplicaLetter {
   Moment sent, heard;
   std::string head;  // Consensus::Message
   std::vector<LogEntry> entries;
+  uint64_t keepFrom = 0;  // see CatchUp; it counts only from the leader
 };
 
 // The way to the others. Letters to one replica arrive in order, or not at all.
@@ -86,9 +88,11 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   uint64_t appliedIndex() const { return applied_; }
   uint64_t term() const { return consensus_.vote().term; }
   void receive(ReplicaLetter letter);
-  // That replica is copying the store, as it was after the entry `from`. To be called again as long
-  // as it does: the log is kept for it until it has caught up.
-  void copying(ReplicaId replica, uint64_t from);
+  // That replica has got `bytes` more of the store as it was after the entry `from`. The log is
+  // retained for it until it has caught up.
+  void copying(ReplicaId replica, uint64_t from, uint64_t bytes) {
+    catchUp_.copying(replica, from, bytes);
+  }
 
   // ---- who the replicas are; of the leader ----
 
@@ -116,10 +120,6 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
     std::vector<kj::Own<kj::PromiseFulfiller<Outcome>>> answers;
     std::vector<Command> commands;
   };
-  struct Copier {      // of the store
-    uint64_t has = 0;  // up to this entry
-    Consensus::Instant seen{};
-  };
   struct Append {  // of which it is not known yet that it is durable
     uint64_t firstIndex = 0, end = 0;
   };
@@ -129,7 +129,8 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   void handle(Consensus::Effects effects);
   void persist(uint64_t firstIndex, std::vector<LogEntry> entries);
   void persisted();
-  void send(const Consensus::Message& message);
+  void send(Consensus::Message& message);
+  void sendLetter(const Member& to, std::string head, std::vector<LogEntry> entries);
   std::optional<LogEntry> entryAt(uint64_t index);
   void applyCommitted();
   void applied(uint64_t index, const LogEntry& entry, std::vector<Applied> results);
@@ -140,12 +141,11 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   ReplicaId successor(ReplicaId wanted) const;  // 0: nobody; see handOver()
   void noteCopyFrom(ReplicaId replica);
   void compact();
-  void keepLogForOthers();
   kj::Promise<void> watchTime();
 
   bool mayPropose() const;
   kj::Promise<void> proposeForever();
-  std::vector<Waiting> takeBatch();
+  std::vector<Waiting> takeBatch(size_t allowedBytes);
   void refuseWhatGrows(std::vector<Waiting>& batch);
   void propose(std::vector<Waiting> batch);
   void rejectAll();
@@ -162,6 +162,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   const kj::MonotonicClock& clock_;
   const Options options_;
   Consensus consensus_;
+  CatchUp catchUp_;
 
   // The log's end, as far as it is not applied yet; the rest is the storage's.
   uint64_t tailFirst_ = 1;
@@ -179,7 +180,6 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
 
   std::map<ReplicaId, Consensus::Instant> heard_;        // by the leader: sent at, answered since
   std::map<ReplicaId, ReplicaLetter::Moment> lastSent_;  // by others as leaders, for them to hear
-  std::map<ReplicaId, Copier> copiers_;
   uint64_t reliedFrom_ = 0;  // who does not have the log up to there may follow another one
   bool elected_ = false, serving_ = false;
   std::optional<Member> copyFrom_;

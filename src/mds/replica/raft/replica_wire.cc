@@ -34,6 +34,7 @@ void encode(const ReplicaLetter& in, rpc::Letter::Builder out) {
   encodeMoment(in.sent, out.initSent());
   encodeMoment(in.heard, out.initHeard());
   out.setHead(bytes(in.head));
+  out.setKeepFrom(in.keepFrom);
   auto entries = out.initEntries(in.entries.size());
   for (size_t i = 0; i < in.entries.size(); ++i) {
     auto& entry = in.entries[i];
@@ -47,7 +48,8 @@ ReplicaLetter decode(rpc::Letter::Reader in, const Member& from) {
   ReplicaLetter letter{.from = from,
                        .sent = {in.getSent().getTerm(), in.getSent().getAt()},
                        .heard = {in.getHeard().getTerm(), in.getHeard().getAt()},
-                       .head = std::string(text(in.getHead()))};
+                       .head = std::string(text(in.getHead())),
+                       .keepFrom = in.getKeepFrom()};
   for (auto entry : in.getEntries()) {
     auto kind = static_cast<LogEntry::Kind>(entry.getKind());
     KJ_REQUIRE(kind >= LogEntry::Kind::kCommands && kind <= LogEntry::Kind::kMembers,

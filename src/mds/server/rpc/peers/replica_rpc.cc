@@ -48,13 +48,14 @@ class StoreCopyRpc final : public rpc::StoreCopy::Server {
     auto snapshot = endpoint_->store.longSnapshot();
     lastIndex_ = prefixOf(*snapshot->open()).last.index;
     endpoint_->copied[number_] = std::move(snapshot);
+    if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_, 0);
   }
   ~StoreCopyRpc() { endpoint_->copied.erase(number_); }
 
   kj::Promise<void> next(NextContext context) override {
     const auto place = co_await *order_.enter(kj::Promise<void>(kj::READY_NOW));
     endpoint_->requireRunning();
-    if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_);
+    if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_, 0);
     const auto snapshot = endpoint_->copied[number_];
     if (snapshot == nullptr) co_return context.getResults().setEnd(true);
     auto read = [snapshot, from = from_] { return readStoreCopyPage(*snapshot->open(), from); };
@@ -66,6 +67,8 @@ class StoreCopyRpc final : public rpc::StoreCopy::Server {
       out[i].setValue(bytes(page.pairs[i].second));
     }
     context.getResults().setEnd(!page.next);
+    const uint64_t sentBytes = context.getResults().totalSize().wordCount * sizeof(capnp::word);
+    if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_, sentBytes);
     if (page.next) {
       from_ = *page.next;
       snapshot->skipTo(from_);
