@@ -11,7 +11,8 @@ foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain'
               '--src-prefix=@CURRENT_SOURCE_DIR@/../include/trainfs/protocol', '@INPUT@'])
 endforeach
 rpc_lib = static_library('rpc', schemas, 'protocol/config_wire.cc', 'base/exception_words.cc', 'protocol/lock_wire.cc', 'protocol/reclaim_wire.cc',
-  'protocol/connect.cc', 'protocol/map_update.cc', 'protocol/identity_choice.cc', include_directories: includes,
+  'protocol/connect.cc', 'protocol/map_update.cc', 'protocol/identity_choice.cc',
+  'protocol/status/pages.cc', include_directories: includes,
   dependencies: dependencies['capnp-rpc'])
 rpc_headers = []
 foreach schema : schemas

@@ -53,7 +53,7 @@ class SnapshotPolicy final : public Policy {
     const uint64_t version = context.configVersion();
     if (runs_.reap() || version != configVersion_) staleAt_ = {};
     if (Clock::now() < staleAt_) return;
-    schedules_ = backup::schedulesIn(context.cluster().state().map.config);
+    schedules_ = backup::schedulesIn(context.cluster().state(kStatusSummary).map.config);
     staleAt_ = Clock::now() + kSchedulesAgeMax;
     configVersion_ = version;
     std::erase_if(started_, [&](const auto& entry) {

@@ -107,7 +107,7 @@ class ScheduleRun {
 }  // namespace
 
 ClusterConfig fetchScheduleConfig(const Mount& fileSystem) {
-  auto status = askCluster(fileSystem);
+  auto status = askCluster(fileSystem, kStatusSummary);
   if (!status.error.empty()) throw noReply(status.error);
   if (status.featureLevel < kLevelOwnedSnapshots)
     throw Failure(EOPNOTSUPP, "snapshot schedules need feature level 9; run `tfs upgrade`");

@@ -51,8 +51,8 @@ interface Mds {
   # after that the OSS executes nothing for this OST until it has registered again. A registration starts with
   # no known session: every one is checked again (OstLease.checkSession), evicted ones are found out that way.
 
-  status @3 () -> (status :ClusterStatus);
-  # For tools; needs no session.
+  status @3 (query :StatusQuery) -> (status :ClusterStatus);
+  # For tools; needs no session. With a query, the reply is one page. Without one, it has all sections.
 
   # ---- the changelog, for tools: what has changed, for those who registered (docs/formats/mds-rpc.md) ----
   # All of it, and what sets quotas, is EPERM for connections from ports from 1024 on.
@@ -984,6 +984,12 @@ struct Ost {
   dataTag @10 :UInt64;       # from MDT0: it changes when the OST may have lost data; 0: unknown
 }
 
+struct StatusQuery {
+  sections @0 :UInt8;        # src/protocol/status/sections.h
+  first @1 :UInt64;          # the lowest ID or index that is wanted of the first of these sections
+  continues @2 :Bool;        # the reply has only the lists
+}
+
 struct ClusterStatus {
   fsname @0 :Text;
   mdts @1 :List(TargetStatus);
@@ -994,6 +1000,8 @@ struct ClusterStatus {
   replication @6 :Oss.ReplicationStatus;  # from MDT0
   authMode @7 :UInt8;        # auth::Mode
   encryptData @8 :Bool;
+  next @9 :StatusQuery;      # for the next page; null: this is the last
+  sessionCount @10 :UInt32;  # 0 from an older server, which lists them all
 }
 
 struct RefusedTarget {

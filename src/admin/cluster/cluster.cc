@@ -6,6 +6,7 @@
 #include "admin/cluster/call_leader.h"
 #include "admin/cluster/relay_client.h"
 #include "protocol/config_wire.h"
+#include "protocol/status/pages.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/connect.h"
 #include "trainfs/protocol/object_id.h"
@@ -112,6 +113,7 @@ ClusterStatus decodeStatus(rpc::ClusterStatus::Reader status, const HostPort& se
                        .featureLevel = status.getMap().getFeatureLevel()};
   decodeLists(status, result);
   decodeReplication(status, result);
+  result.sessionCount = std::max<size_t>(status.getSessionCount(), result.sessions.size());
   result.authMode = static_cast<auth::Mode>(status.getAuthMode());
   result.listensBeyondLoopback = listensBeyondLoopback(result);
   // What it listens on may be an address that nobody else can use; this one has been used.
@@ -138,9 +140,9 @@ ClusterStatus decodeStatus(rpc::ClusterStatus::Reader status, const HostPort& se
 }
 
 // The mount lists the leader first.
-ClusterStatus askThroughMount(const Mount& mount) {
+ClusterStatus askThroughMount(const Mount& mount, StatusSections sections) {
   try {
-    const auto reply = relayStatus(mount);
+    const auto reply = relayStatus(mount, sections);
     if (reply.code != 0) return {.error = reply.error};
     return decodeStatus(reply.message->getRoot<rpc::Mds::StatusResults>().getStatus(),
                         mount.servers.front(), mount.mdt);
@@ -151,12 +153,16 @@ ClusterStatus askThroughMount(const Mount& mount) {
 
 }  // namespace
 
-ClusterStatus askCluster(const Mount& mount) {
-  if (usesRelay(mount) && !mount.servers.empty()) return askThroughMount(mount);
+ClusterStatus askCluster(const Mount& mount, StatusSections sections) {
+  if (usesRelay(mount) && !mount.servers.empty()) return askThroughMount(mount, sections);
   ClusterStatus status;
   status.error = askServers(mount, [&](MdsConnection& connection) {
-    const auto answer = connection.call(connection.mds().statusRequest());
-    status = decodeStatus(answer.getStatus(), connection.server(), connection.mdtIndex());
+    const auto answer = fetchStatus(connection.mds(), sections, [&](auto& request) {
+      auto page = connection.call(request);
+      connection.extendDeadline();
+      return page;
+    });
+    status = decodeStatus(joinedStatus(*answer), connection.server(), connection.mdtIndex());
   });
   return status;
 }
@@ -234,7 +240,7 @@ std::vector<Mount> mdtsOf(const Mount& mount, const ClusterStatus& status) {
 }
 
 MdtList askMdts(const Mount& mount) {
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusSummary);
   if (!status.error.empty()) return {.error = status.error};
   return {.mdts = mdtsOf(mount, status)};
 }

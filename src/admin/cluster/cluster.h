@@ -11,6 +11,7 @@
 #include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "auth/policy.h"
+#include "protocol/status/sections.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_config.h"
 #include "trainfs/protocol/connection_stats.h"
@@ -94,10 +95,12 @@ struct ClusterStatus {
   std::string rebuildHeldBack;  // why a rebuild that is due does not start
   auth::Mode authMode = auth::Mode::kOff;
   bool listensBeyondLoopback = false;  // some server does
+  size_t sessionCount = 0;             // also if `sessions` was not requested
 };
 
-// Goes through the mount if tfs has no key and the mount has one.
-ClusterStatus askCluster(const Mount& mount);
+// Goes through the mount if tfs has no key and the mount has one. The lists of other sections may be
+// empty.
+ClusterStatus askCluster(const Mount& mount, StatusSections sections = kStatusTargets);
 
 // Each MDT by itself: MDT0 as it is mounted, and the others with their own servers.
 struct MdtList {

@@ -83,7 +83,10 @@ bool usesRelay(const Mount& mount) {
   return mount.clientHasKey && !ownKey(mount) && !chooseKey(mount).named;
 }
 
-RelayReply relayStatus(const Mount& mount) {
+RelayReply relayStatus(const Mount& mount, StatusSections sections) {
+  auto reply = relay(mount, fmt::format("status.{:x}.{:x}", mount.mdt, sections));
+  if (reply.code != EINVAL) return reply;
+  // An older mount knows no sections.
   return relay(mount, fmt::format("status.{:x}", mount.mdt));
 }
 

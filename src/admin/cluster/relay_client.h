@@ -9,6 +9,7 @@
 
 #include "admin/cluster/mounts.h"
 #include "protocol/relay.h"
+#include "protocol/status/sections.h"
 
 namespace trainfs::tfs {
 
@@ -26,7 +27,7 @@ bool usesRelay(const Mount& mount);
 
 // Both query the MDT `mount.mdt`. The message holds the results of Mds.status or Mds.quotas.
 // They throw kj::Exception if the reply is malformed.
-RelayReply relayStatus(const Mount& mount);
+RelayReply relayStatus(const Mount& mount, StatusSections sections);
 RelayReply relayQuotas(const Mount& mount, const QuotaQuery& query);
 // The results of Mds.activity: the caller's jobs, or only those of that profile or name.
 RelayReply relayActivity(const Mount& mount, uint64_t profile, const std::string& job);

@@ -113,7 +113,7 @@ std::vector<HealthFinding> diagnoseClocks(const ClockReadings& readings) {
 
 int64_t askClockCorrection(const Mount& mount) {
   constexpr size_t kNodesMax = 5;
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusOsts);
   auto osts = oneOstPerOss(status);
   std::set<std::string> nodes;
   std::erase_if(osts, [&](const TargetStatus* ost) {

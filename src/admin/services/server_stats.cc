@@ -53,7 +53,7 @@ std::vector<ServerStats> askStatsOfMdt(const Mount& mount, const WantedStats& wa
 
 std::vector<ServerStats> askServerStats(const Mount& mount,
                                         const std::vector<std::string>& patterns) {
-  auto status = askCluster(mount);
+  auto status = askCluster(mount, kStatusOsts);
   if (!status.error.empty()) return {{.name = mount.source, .error = noReply(status.error)}};
   auto named = [&](const char* kind, const TargetStatus& target) {
     auto name = targetLabel(status.fsname, kind, target.index);

@@ -38,7 +38,9 @@ std::vector<MdtLevels> listMdts(const Mount& mount) {
     if (connection.mdtIndex() != 0)
       return {EINVAL,
               "this server does not serve MDT0000; give the mount source of the file system"};
-    auto reply = connection.call(connection.mds().statusRequest());
+    auto request = connection.mds().statusRequest();
+    request.initQuery().setSections(kStatusSummary);
+    auto reply = connection.call(request);
     for (auto mdt : reply.getStatus().getMap().getMdts()) {
       if (mdt.getIndex() == 0) continue;
       MdtLevels other{.index = mdt.getIndex(), .source = mount.withServers({})};

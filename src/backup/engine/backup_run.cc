@@ -37,7 +37,7 @@ Failure askFileSystemUuid(const Mount& mount, std::string& uuid) {
 }
 
 ClusterStatus askClusterForBackup(const Mount& mount) {
-  auto status = askCluster(mount);
+  auto status = askCluster(mount, kStatusSummary);
   if (!status.error.empty()) throw Failure(EIO, "cannot query the MDS: " + status.error);
   return status;
 }

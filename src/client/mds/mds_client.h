@@ -23,6 +23,7 @@
 
 #include "client/base/boot_clock.h"
 #include "client/base/statistics.h"
+#include "protocol/status/sections.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"
@@ -289,6 +290,7 @@ struct ToolQuery {
   std::string job = {};
   uint64_t profile = 0;
   std::optional<uint32_t> uid = {};
+  StatusSections sections = kStatusAll;
 };
 
 class AsyncDirops;

@@ -8,6 +8,7 @@
 
 #include "activity/wire.h"
 #include "auth/rpc_stream.h"
+#include "protocol/status/pages.h"
 
 namespace trainfs::client {
 namespace {
@@ -136,8 +137,17 @@ kj::Promise<kj::Own<MdsConnection>> MdsSessions::connectionTo(uint16_t mdt) {
 
 kj::Promise<std::string> MdsSessions::ask(ToolQuery query) {
   auto connection = co_await connectionTo(query.mdt);
-  if (query.method == ToolQuery::Method::kStatus)
-    co_return flatMessageOf(co_await connection->mds.statusRequest().send());
+  if (query.method == ToolQuery::Method::kStatus) {
+    StatusPages pages(query.sections);
+    while (!pages.isComplete()) {
+      auto request = connection->mds.statusRequest();
+      pages.writeNextQuery(request.initQuery());
+      const auto reply = co_await request.send();
+      pages.add(reply.getStatus());
+    }
+    const auto words = capnp::messageToFlatArray(*pages.join());
+    co_return std::string(words.asChars().begin(), words.asChars().size());
+  }
   if (query.method == ToolQuery::Method::kActivity) {
     auto request = connection->mds.activityRequest();
     using Query = activity::Query;

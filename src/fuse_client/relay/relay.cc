@@ -20,6 +20,11 @@ bool isStatusQuery(const ToolQuery& query) {
   return query.method == ToolQuery::Method::kStatus;
 }
 
+// Equal for status queries that can share a reply.
+uint32_t statusKeyOf(const ToolQuery& query) {
+  return (uint32_t{query.sections} << 16) | query.mdt;
+}
+
 // Parses ".activity.PROFILE.JOB". The name of the job is in hexadecimal, and may be empty.
 std::optional<ToolQuery> parseActivityQuery(std::string_view text) {
   const size_t dot = text.rfind('.');
@@ -78,6 +83,10 @@ Result<std::string> Relay::attribute(std::string_view suffix, const Caller& call
     return page(args[0], args[1], caller.uid);
   if (const auto args = hexArguments(suffix, ".status", {UINT16_MAX}); !args.empty())
     return start({.mdt = static_cast<uint16_t>(args[0])}, caller.uid);
+  if (const auto args = hexArguments(suffix, ".status", {UINT16_MAX, kStatusAll}); !args.empty())
+    return start(
+        {.mdt = static_cast<uint16_t>(args[0]), .sections = static_cast<StatusSections>(args[1])},
+        caller.uid);
   if (auto query = parseActivityQuery(suffix)) {
     // Only the owner of a profile knows its number.
     if (caller.uid != 0 && query->profile == 0) query->uid = caller.uid;
@@ -115,7 +124,7 @@ Result<std::string> Relay::start(const ToolQuery& query, uint32_t uid) {
   const auto newest =
       std::find_if(tickets_.rbegin(), tickets_.rend(), [&query](const auto& ticket) {
         return isStatusQuery(query) && isStatusQuery(ticket.second.query) &&
-               ticket.second.query.mdt == query.mdt;
+               statusKeyOf(ticket.second.query) == statusKeyOf(query);
       });
   const bool canShare = newest != tickets_.rend();
   if (canShare && !newest->second.reply) return fmt::format("{:x}", newest->first);
@@ -144,7 +153,7 @@ bool Relay::admit(const ToolQuery& query, uint32_t uid, Clock::time_point now) {
   if (inFlight >= kInFlightMax || ofUser >= kInFlightPerUserMax) return false;
   std::vector<std::pair<Clock::time_point*, Rate>> limits = {{&totalRested_, kTotalRate},
                                                              {&userRested_[uid], kUserRate}};
-  if (isStatusQuery(query)) limits.emplace_back(&statusRested_[query.mdt], kStatusRate);
+  if (isStatusQuery(query)) limits.emplace_back(&statusRested_[statusKeyOf(query)], kStatusRate);
   for (const auto& [rested, rate] : limits)
     if (*rested > now + (rate.burst - 1) * rate.interval) return false;
   for (const auto& [rested, rate] : limits) *rested = std::max(*rested, now) + rate.interval;

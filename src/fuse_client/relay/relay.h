@@ -44,7 +44,7 @@ class Relay {
 
   static constexpr Rate kUserRate{64, std::chrono::milliseconds(100)};
   static constexpr Rate kTotalRate{256, std::chrono::milliseconds(20)};
-  static constexpr Rate kStatusRate{20, std::chrono::seconds(1)};  // for each MDT
+  static constexpr Rate kStatusRate{20, std::chrono::seconds(1)};  // per MDT and sections
   static constexpr size_t kInFlightMax = 32, kInFlightPerUserMax = 4;
   static constexpr size_t kPageBytes = 60 * kKiB, kStoredBytesMax = 64 * kMiB;
   static constexpr std::chrono::seconds kReplyLifetime{10};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backup/snapshot_schedules.h"
+#include "protocol/status/pages.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/server_process.h"
@@ -132,9 +133,10 @@ void ActiveTerm::runPolicy(Policy& policy) {
 // The MDS would evict it only after a minute.
 void ActiveTerm::evictFormerManagers(Cluster& cluster) {
   try {
-    for (const uint16_t mdt : cluster.state().mdts) {
-      const auto reply = cluster.call(cluster.mds(mdt).statusRequest());
-      for (const auto session : reply.getStatus().getSessions()) {
+    for (const uint16_t mdt : cluster.state(kStatusSummary).mdts) {
+      const auto reply = fetchStatus(cluster.mds(mdt), kStatusSessions,
+                                     [&](auto& request) { return cluster.call(request); });
+      for (const auto session : joinedStatus(*reply).getSessions()) {
         const std::string name = session.getClientName().cStr();
         if (!name.starts_with(kSessionPrefix) || name == clientName_) continue;
         spdlog::info("evicting the session of the former manager {:?} from MDT {}", name, mdt);

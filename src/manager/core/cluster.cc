@@ -8,6 +8,7 @@
 #include "protocol/config_wire.h"
 #include "protocol/hello.h"
 #include "protocol/map_update.h"
+#include "protocol/status/pages.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/connect.h"
 
@@ -86,9 +87,9 @@ Cluster::Cluster(ServerDirectory& directory, const StopSignal& stop)
 
 Cluster::~Cluster() noexcept(false) = default;
 
-ClusterState Cluster::state() {
-  auto reply = call(mds(0).statusRequest());
-  const auto status = reply.getStatus();
+ClusterState Cluster::state(StatusSections sections) {
+  const auto reply = fetchStatus(mds(0), sections, [this](auto& request) { return call(request); });
+  const auto status = joinedStatus(*reply);
   const auto map = status.getMap();
   ClusterState state{.map = {.version = map.getVersion(),
                              .fsname = map.getFsname().cStr(),

@@ -21,6 +21,7 @@
 #include "manager/core/stop_signal.h"
 #include "mds.capnp.h"
 #include "protocol/identity.h"
+#include "protocol/status/sections.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/space.h"
 #include "trainfs/protocol/cluster_map.h"
@@ -65,7 +66,8 @@ class Cluster {
   Cluster(ServerDirectory& directory, const StopSignal& stop);
   ~Cluster() noexcept(false);
 
-  ClusterState state();
+  // The lists of other sections may be empty.
+  ClusterState state(StatusSections sections = kStatusChains | kStatusOsts);
 
   // The leader of an MDT.
   rpc::Mds::Client mds(uint16_t mdt);

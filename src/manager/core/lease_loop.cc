@@ -85,14 +85,14 @@ void LeaseLoop::renew() {
   if (!term_) {
     activate();
   } else if (reply.getConfigVersion() != configVersion_) {
-    const auto config = cluster_.state().map.config;
+    const auto config = cluster_.state(kStatusSummary).map.config;
     configVersion_ = config.version;
     term_->configure(config);
   }
 }
 
 void LeaseLoop::activate() {
-  const auto config = cluster_.state().map.config;
+  const auto config = cluster_.state(kStatusSummary).map.config;
   configVersion_ = config.version;
   const auto clientName = fmt::format("{}{} {:016x}", kSessionPrefix, options_.name, id_);
   term_ = std::make_unique<ActiveTerm>(Movers::Options{options_.movers, clientName}, directory_,

@@ -71,7 +71,7 @@ void fillTargets(FileSystemMetrics& out, const tfs::ClusterStatus& status) {
     out.gauge("trainfs_health_chains", "Replicated chains in each state.",
               {{"state", tfs::nameOf(static_cast<tfs::ChainHealth>(health))}},
               summary.groups.at(health).count);
-  out.gauge("trainfs_health_clients", "Client sessions with MDT0000.", {}, status.sessions.size());
+  out.gauge("trainfs_health_clients", "Client sessions with MDT0000.", {}, status.sessionCount);
   out.gauge("trainfs_health_feature_level", "Feature level of the file system.", {},
             status.featureLevel);
 }

@@ -52,7 +52,7 @@ Html healthSection(const tfs::HealthReport& report) {
           outOf(tfs::summarizeReplication(status).of(tfs::ChainHealth::kHealthy).count,
                 status.chains.size()),
           "healthy chains");
-    figures.emplace_back(std::to_string(status.sessions.size()), "clients");
+    figures.emplace_back(std::to_string(status.sessionCount), "clients");
   }
   HtmlRows rows = {{"Severity", "Target", "Cause and effect", "Remedy"}};
   for (const auto& finding : report.findings) {

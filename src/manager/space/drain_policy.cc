@@ -205,7 +205,8 @@ class DrainPolicy final : public Policy {
   const char* name() const override { return kDrainPolicy; }
 
   Milliseconds run(PolicyContext& context) override {
-    auto state = context.cluster().state();
+    auto state = context.cluster().state(kStatusSummary);
+    if (!state.map.config.draining.empty()) state = context.cluster().state();
     const auto& config = state.map.config;
     if (std::exchange(configVersion_, config.version) != config.version) delay_ = {};
     std::erase_if(activities_, [&](const auto& each) { return !config.isDraining(each.first); });

@@ -102,15 +102,14 @@ class RebalancePolicy final : public Policy {
 
  private:
   Milliseconds watch(Cluster& cluster, const RebalanceJob& last) {
-    const auto state = cluster.state();
-    const auto& config = state.map.config;
+    const auto config = cluster.state(kStatusSummary).map.config;
     const auto since = std::exchange(unevenSince_, std::nullopt);
     if (config.valueOf(kAutoRebalance, 0) == 0) return kUntilConfigChanges;
     const auto percent = config.valueOf(kRebalanceThreshold, kRebalanceThresholdDefault);
     const auto isUneven = [&](const auto& group) { return group.leastBytes(percent / 100.0) != 0; };
     // A drain changes the fills, and fills the emptiest OSTs anyway.
     if (isResting(last, percent) || isDraining(cluster) ||
-        !std::ranges::any_of(fillGroupsOf(state), isUneven))
+        !std::ranges::any_of(fillGroupsOf(cluster.state()), isUneven))
       return kAutoInterval;
     unevenSince_ = since.value_or(Clock::now());
     if (Clock::now() < *unevenSince_ + kAutoConfirmation) return kAutoConfirmation;

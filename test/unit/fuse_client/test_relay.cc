@@ -70,6 +70,14 @@ TEST_CASE("a reply holds no record of another ID, and only its user gets it") {
   CHECK(reader.getRoot<rpc::Mds::QuotasResults>().getGraceBytesSeconds() == 5);
 }
 
+TEST_CASE("a status is shared only by queries for the same sections") {
+  Fixture mount;
+  const auto summary = *mount.get(".status.0.0");
+  CHECK(*mount.get(".status.0.0", 0x11) == summary);
+  CHECK(*mount.get(".status.0.4") != summary);
+  CHECK(mount.get(".status.0.10").errnoOrZero() == EINVAL);
+}
+
 TEST_CASE("users share a large status, which arrives in pages and expires") {
   Fixture mount;
   const auto ticket = *mount.get(".status.0");

@@ -69,15 +69,16 @@ int withOneSource(const char* command, const std::vector<std::string>& words,
 
 int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
                       const std::function<int(const Mount&, const ClusterStatus&)>& use) {
-  return forEachMount(command, paths,
-                      [&use](const Mount& mount) { return use(mount, askCluster(mount)); });
+  return forEachMount(command, paths, [&use](const Mount& mount) {
+    return use(mount, askCluster(mount, kStatusOsts | kStatusRefused));
+  });
 }
 
-ClusterStatus askClusterAt(const std::string& path) {
+ClusterStatus askClusterAt(const std::string& path, StatusSections sections) {
   const auto mounts = trainfsMounts();
   const Mount* mount = mountOf(mounts, path);
   if (mount == nullptr) return {.error = "the file system is not mounted"};
-  return askCluster(withPresentServers(*mount));
+  return askCluster(withPresentServers(*mount), sections);
 }
 
 int unreachable(const char* command, const Mount& mount, const ClusterStatus& status) {

@@ -24,12 +24,12 @@ int forEachSource(const char* command, const std::vector<std::string>& words,
 int withOneSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use);
 
-// As forEachMount(), with its status (whose `error` may be set).
+// As forEachMount(), with its status without the chains (whose `error` may be set).
 int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
                       const std::function<int(const Mount&, const ClusterStatus&)>& use);
 
 // The status of the file system of `path`. It prints nothing.
-ClusterStatus askClusterAt(const std::string& path);
+ClusterStatus askClusterAt(const std::string& path, StatusSections sections = kStatusTargets);
 
 // What df, osts and mdts say when no MDS answered.
 int unreachable(const char* command, const Mount& mount, const ClusterStatus& status);

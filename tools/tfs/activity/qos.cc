@@ -152,7 +152,7 @@ int setLimit(const Mount& mount, const QosRequest& request) {
 
 int act(const std::string& verb, const Mount& mount, const QosRequest& request) {
   if (verb == "set") return setLimit(mount, request);
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusSummary);
   if (!status.error.empty()) return reportError(kQos, noReply(status.error));
   auto rules = limitRules(status.config);
   std::erase_if(rules, [&](const LimitRule& rule) {

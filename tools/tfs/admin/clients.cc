@@ -36,13 +36,13 @@ std::vector<MdtSessions> fetchSessions(const Mount& mount, int& error) {
     error = failure(kClients.name, "cannot query " + name + ": " + status.error,
                     errnoOfFailure(status.error));
   };
-  const auto first = askCluster(mount);
+  const auto first = askCluster(mount, kStatusSessions);
   add(0, mount, first);
   for (const auto& mdt : first.mdts) {
     if (mdt.index == 0) continue;
     Mount source = mount.withServers(mdt.replicas);
     source.mdt = mdt.index;
-    add(mdt.index, source, askCluster(source));
+    add(mdt.index, source, askCluster(source, kStatusSessions));
   }
   return all;
 }

@@ -19,7 +19,7 @@ namespace {
 
 int declareLost(const Mount& mount, uint32_t index) {
   if (const int error = reportError(kOst, declareOstLost(mount, index)); error != 0) return error;
-  const bool replicated = !askCluster(mount).chains.empty();
+  const bool replicated = !askCluster(mount, kStatusChains).chains.empty();
   const auto path = mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point);
   const auto source = shellWord(mount.source);
   auto text = targetLabel(mount.fsname, "OST", index) + " is declared lost. ";

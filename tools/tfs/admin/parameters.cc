@@ -84,7 +84,7 @@ int runGetParam(int argc, char** argv) {
       return failure(command, "unknown parameter '" + name + "'", ENOENT);
   nlohmann::json all = nlohmann::json::array();
   int result = forEachSource(command, words, [&](const Mount& mount) {
-    auto status = askCluster(mount);
+    auto status = askCluster(mount, kStatusSummary);
     if (!status.error.empty()) return unreachable(command, mount, status);
     for (auto& form : kForms) {
       auto& kind = form.kind;

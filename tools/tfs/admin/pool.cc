@@ -63,7 +63,7 @@ int listPools(const std::vector<std::string>& places, const std::string& wanted,
     PoolName name(wanted);
     bool whole = wanted.empty() || wanted == mount.fsname;
     if (!whole && !name.isOf(mount)) return 0;
-    auto status = askCluster(mount);
+    auto status = askCluster(mount, kStatusSummary);
     if (!status.error.empty()) return unreachable(kPool.name, mount, status);
     known |= whole;
     if (whole && !json) printPools(status.fsname, status.config.pools);

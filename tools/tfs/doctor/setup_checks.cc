@@ -221,7 +221,7 @@ void checkKernels(Examination& exam) {
                          exam.seen.error != 0
                              ? exam.seen.whyNoLoad
                              : fmt::format("{} of {} clients have reported",
-                                           exam.seen.mounts.size(), exam.status.sessions.size()),
+                                           exam.seen.mounts.size(), exam.status.sessionCount),
                          !exam.seen.mounts.empty()});
 }
 

@@ -152,7 +152,7 @@ std::vector<std::string> AuthSurvey::peersThat(
 }
 
 AuthSurvey surveyAuth(const Mount& mount) {
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusOsts);
   AuthSurvey survey{.error = status.error};
   const auto mdts = mdtsOf(mount, status);
   std::set<PeerAuth> peers;

@@ -55,7 +55,7 @@ std::vector<uint16_t> chooseMdts(const std::string& path, const MdtChoice& choic
                                  std::string& why) {
   auto& [given, count] = choice;
   if (given.size() > 1 || count == 1) return given;
-  const auto status = askClusterAt(path);
+  const auto status = askClusterAt(path, kStatusSummary);
   if (!status.error.empty()) {
     why = "cannot list the MDTs: " + status.error;
     return {};

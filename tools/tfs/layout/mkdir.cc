@@ -30,7 +30,7 @@ struct MakeRequest {
 // One of the active MDTs, at random in proportion to their free space. None if the MDS cannot be
 // asked; the mount then chooses.
 std::vector<uint16_t> balancedMdt(const std::string& parent) {
-  const auto status = askClusterAt(parent);
+  const auto status = askClusterAt(parent, kStatusSummary);
   std::vector<uint16_t> mdts;
   std::vector<double> weights;
   for (const TargetStatus& mdt : status.mdts) {

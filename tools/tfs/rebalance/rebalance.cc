@@ -131,7 +131,7 @@ int followRebalance(const RebalanceRequest& request, const Mount& mount, uint64_
 }
 
 void warnOfDownOsts(const Mount& mount) {
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusOsts);
   for (const auto& ost : status.osts)
     if (!ost.active && !isLost(status, ost))
       warning(kRebalance.name,

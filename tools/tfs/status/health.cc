@@ -67,7 +67,7 @@ void printReport(const Mount& mount, const HealthReport& report) {
   if (status.error.empty())
     std::printf(", OSTs up: %td of %zu, clients: %zu",
                 std::ranges::count_if(status.osts, &TargetStatus::isWritable), status.osts.size(),
-                status.sessions.size());
+                status.sessionCount);
   if (!status.chains.empty())
     std::printf(", healthy chains: %zu of %zu",
                 summarizeReplication(status).of(ChainHealth::kHealthy).count, status.chains.size());

@@ -106,7 +106,7 @@ nlohmann::json rulesJson(const tiering::RuleFile& file) {
 }
 
 int showTierRules(const Mount& mount, bool json) {
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusSummary);
   if (!status.error.empty()) return unreachable(kTierCommand, mount, status);
   const auto rules = tiering::decodeRules(status.config.tierRules);
   if (!rules) return failure(kTierCommand, "the stored rules need a newer tfs", EPROTO);

@@ -84,7 +84,7 @@ int checkNoPinAbove(const std::filesystem::path& path, const Mount& mount) {
 }
 
 int checkTierExists(const Mount& mount, Tier tier) {
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusSummary);
   if (!status.error.empty()) return unreachable(kTierCommand, mount, status);
   if (std::ranges::count(status.config.tiers, tier, &PoolTier::tier) != 0) return 0;
   return failure(kTierCommand,

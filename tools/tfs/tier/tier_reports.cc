@@ -130,7 +130,7 @@ void printMove(const PlannedMove& planned, bool asJson, bool isFirst) {
 }  // namespace
 
 int showTierStatus(const Mount& mount, bool asJson) {
-  const auto status = askCluster(mount);
+  const auto status = askCluster(mount, kStatusSummary);
   if (!status.error.empty()) return unreachable(kTierCommand, mount, status);
   TierOverview overview;
   if (!status.config.tiers.empty())

@@ -217,7 +217,7 @@ int proveBackups(const backup::Policy& policy, const BackupScope& scope,
   if (geteuid() != 0) throw Failure(EPERM, "only root can prove backups");
   const Mount mount = mountOfBackupSource(policy);
   // Below that level the time of a proof cannot be stored, so one would always be due.
-  if (scope.onlyDue && askCluster(mount).featureLevel < kLevelBackups) return 0;
+  if (scope.onlyDue && askCluster(mount, kStatusSummary).featureLevel < kLevelBackups) return 0;
   return ProofRun(policy, scope, events, mount).run();
 }
 

@@ -329,12 +329,16 @@ kj::Promise<Refusal> ChainService::moveMember(ChainId chain, uint32_t from, uint
   co_return Refusal{};
 }
 
-void ChainService::encodeStatus(rpc::ReplicationStatus::Builder out) const {
-  progress_.encodeResyncs(out);
+void ChainService::encodeHeldBack(rpc::ReplicationStatus::Builder out) const {
   out.setHeldBack(supervisor_.heldBack());
-  auto list = out.initOsts(parts_.osts.all().size());
+}
+
+void ChainService::encodeOstStatus(const std::vector<uint32_t>& indexes,
+                                   rpc::ReplicationStatus::Builder out) const {
+  auto list = out.initOsts(indexes.size());
   uint32_t next = 0;
-  for (const auto& [index, ost] : parts_.osts.all()) {
+  for (const uint32_t index : indexes) {
+    const Ost& ost = parts_.osts.all().at(index);
     auto entry = list[next++];
     entry.setIndex(index);
     progress_.encodeScrub(index, entry);

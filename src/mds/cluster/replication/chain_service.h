@@ -83,7 +83,12 @@ class ChainService {
   kj::Promise<Refusal> moveMember(ChainId chain, uint32_t from, uint32_t to);
   // Of what has been decided, which may be ahead of the cluster map.
   const chains::ChainTable& table() const { return supervisor_.table(); }
-  void encodeStatus(rpc::ReplicationStatus::Builder out) const;
+  void encodeHeldBack(rpc::ReplicationStatus::Builder out) const;
+  void encodeResyncs(ChainId first, ChainId last, rpc::ReplicationStatus::Builder out) const {
+    progress_.encodeResyncs(first, last, out);
+  }
+  void encodeOstStatus(const std::vector<uint32_t>& indexes,
+                       rpc::ReplicationStatus::Builder out) const;
   ChainCounts counts() const;
 
  private:

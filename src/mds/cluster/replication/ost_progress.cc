@@ -48,8 +48,12 @@ std::vector<OstProgress::Resync> OstProgress::resyncs() const {
   return current;
 }
 
-void OstProgress::encodeResyncs(rpc::ReplicationStatus::Builder out) const {
-  const auto current = resyncs();
+void OstProgress::encodeResyncs(ChainId first, ChainId last,
+                                rpc::ReplicationStatus::Builder out) const {
+  std::vector<Resync> current;
+  const auto end = resyncs_.upper_bound(last.value);
+  for (auto at = resyncs_.lower_bound(first.value); at != end; ++at)
+    if (osts_.chain({at->first})->epoch == at->second.epoch) current.push_back(at->second);
   auto list = out.initResyncs(current.size());
   for (size_t i = 0; i < current.size(); ++i) {
     list[i].setChain(current[i].chain);

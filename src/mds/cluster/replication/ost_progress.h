@@ -27,7 +27,7 @@ class OstProgress {
   void take(uint32_t ost, rpc::OstStats::Reader stats);
   // Those of the chains' current epochs, by ascending chain.
   std::vector<Resync> resyncs() const;
-  void encodeResyncs(rpc::ReplicationStatus::Builder out) const;
+  void encodeResyncs(ChainId first, ChainId last, rpc::ReplicationStatus::Builder out) const;
   void encodeScrub(uint32_t ost, rpc::OstReplication::Builder out) const;
 
  private:

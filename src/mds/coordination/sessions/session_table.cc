@@ -18,6 +18,13 @@ std::shared_ptr<Session> SessionTable::add(const SessionRecord& record, kj::Time
   return session;
 }
 
+std::vector<const Session*> SessionTable::page(uint64_t first, size_t most) const {
+  std::vector<const Session*> found;
+  for (auto at = sessions_.lower_bound(first); at != sessions_.end() && found.size() < most; ++at)
+    found.push_back(at->second.get());
+  return found;
+}
+
 std::shared_ptr<Session> SessionTable::find(SessionId id) const {
   auto found = sessions_.find(id.value);
   return found == sessions_.end() ? nullptr : found->second;

@@ -99,6 +99,8 @@ class SessionTable {
  public:
   std::shared_ptr<Session> add(const SessionRecord& record, kj::TimePoint now);
   std::shared_ptr<Session> find(SessionId id) const;
+  // Up to `most` sessions, by ascending ID from `first` on.
+  std::vector<const Session*> page(uint64_t first, size_t most) const;
   void erase(SessionId id);
   // All that have not ended durably, those that are ending included.
   size_t size() const { return sessions_.size(); }

@@ -133,8 +133,7 @@ class MdsRpc final : public rpc::Mds::Server {
   }
   kj::Promise<void> status(StatusContext context) override {
     auto core = endpoint_->leading();
-    encodeClusterStatus(*core, peer_, context.getResults().initStatus());
-    return core->leader.guard(kj::READY_NOW);
+    return core->leader.guard(serveStatus(core, peer_.isRestricted(), context));
   }
   kj::Promise<void> changelog(ChangelogContext context) override;
   kj::Promise<void> changelogUsers(ChangelogUsersContext context) override;

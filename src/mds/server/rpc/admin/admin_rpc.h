@@ -25,7 +25,8 @@ capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerServic
 capnp::Capability::Client makeTierService(LeadershipPtr leader, TierService& tiers, OstTable& osts,
                                           Operations& operations);
 
-void encodeClusterStatus(Core& core, const Peer& peer, rpc::ClusterStatus::Builder out);
+using StatusCall = capnp::CallContext<rpc::Mds::StatusParams, rpc::Mds::StatusResults>;
+kj::Promise<void> serveStatus(std::shared_ptr<Core> core, bool isRestricted, StatusCall call);
 // `mdt` is the index of this MDT.
 kj::Promise<void> runUpgradeStep(LevelService& levels, uint16_t mdt,
                                  rpc::Mds::UpgradeParams::Reader params,
