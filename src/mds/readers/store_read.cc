@@ -4,6 +4,8 @@
 
 #include <exception>
 
+#include "mds/state/model/keys.h"
+
 namespace trainfs::mds {
 namespace {
 
@@ -17,19 +19,25 @@ void faultInValue(std::string_view value) {
   if (!value.empty()) (void)bytes[value.size() - 1];
 }
 
+// No cache is recalled for a read's access time, so a result may lack the latest ones. Every other
+// change of a file's atime also changes its inode record.
+bool mayOutdateResult(std::string_view keyOrPrefix) {
+  return !keyOrPrefix.starts_with(kAccessTiersKey);
+}
+
 class KeyRecordingView final : public View {
  public:
   KeyRecordingView(const View& below, ReadSet& keys, size_t recordsMax)
       : below_(below), keys_(keys), recordsLeft_(recordsMax) {}
 
   std::optional<std::string_view> get(std::string_view key) const override {
-    keys_.addKey(key);
+    if (mayOutdateResult(key)) keys_.addKey(key);
     const auto value = below_.get(key);
     count(value.value_or(""));
     return value;
   }
   void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
-    keys_.addPrefix(prefix);
+    if (mayOutdateResult(prefix)) keys_.addPrefix(prefix);
     below_.scan(from, prefix, [&](std::string_view key, std::string_view value) {
       count(value);
       return visit(key, value);

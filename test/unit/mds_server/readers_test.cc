@@ -2,6 +2,7 @@
 #include "mds/readers/readers.h"
 
 #include <kj/async-io.h>
+#include <sys/stat.h>
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
@@ -11,6 +12,8 @@
 
 #include "lib/cpp/mem_store.h"
 #include "mds/coordination/sessions/request_order.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/store/buffered_store.h"
 
 namespace trainfs::mds::readers_test {
@@ -139,6 +142,27 @@ TEST_CASE("a read is repeated only if a mutation has changed what it read") {
   REQUIRE(changed.take() == "new");
   REQUIRE(created.take() == "new");
   REQUIRE(rig.statistics.repeated.value() == 2);
+}
+
+TEST_CASE("a read of an access time is not repeated for changes of other files") {
+  Rig rig;
+  const auto noteRead = [&](InodeId file) {
+    const auto txn = rig.store.begin();
+    putAccessTimes(*txn, {{file, 7}});
+    txn->commit();
+  };
+  noteRead({5});
+  rig.disk.thaw();
+  Reading reading(rig.readers, [](const View& view) {
+    (void)view.get("cold");
+    return withAccessTime(view, {.inode = {5}, .mode = S_IFREG}).atime;
+  });
+  REQUIRE(reading.isPending());
+  reading.wait().wait(rig.io.waitScope);
+  noteRead({6});
+  rig.put(inodeKey({6}), "");
+  REQUIRE(reading.take() == Time{0, 7});
+  REQUIRE(rig.statistics.repeated.value() == 0);
 }
 
 TEST_CASE("a long read leaves an idle loop") {
