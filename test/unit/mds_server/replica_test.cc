@@ -185,6 +185,16 @@ TEST_CASE_METHOD(OnlyReplica, "a store that writes into its reserve gets small b
   CHECK(replica.entries() == 4);
 }
 
+TEST_CASE_METHOD(OnlyReplica, "the table of access times does not grow into the reserve") {
+  const auto errorOf = [&](Operation op) {
+    return replica.append({.now = {6, 0}, .op = std::move(op)}).wait(io.waitScope).error;
+  };
+  REQUIRE(errorOf(RaiseLevelOp{.floor = kLevelScale, .level = kLevelScale}) == 0);
+  storage.setRoom(Room::kReserve);
+  CHECK(errorOf(AccessedOp{{{kRootInode, {7, 0}, 0}}}) == ENOSPC);
+  CHECK(errorOf(AccessedOp{{{.inode = kRootInode}}}) == 0);
+}
+
 TEST_CASE_METHOD(OnlyReplica,
                  "a command that cannot be applied does not hurt the others of its batch") {
   std::vector<kj::Promise<Outcome>> results;

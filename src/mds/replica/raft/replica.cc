@@ -32,7 +32,12 @@ constexpr int kCatchUpRoundsMax = 10;
 constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
 
-bool grows(const Operation& op) {
+bool grows(const Operation& op, const View& view) {
+  // One without a time only waits for earlier commands, and must not fail.
+  if (const auto* accessed = std::get_if<AccessedOp>(&op))
+    return featureLevels(view).level >= kLevelScale &&
+           std::ranges::any_of(accessed->files,
+                               [](const Accessed& file) { return file.time != Time{}; });
   if (const auto* tree = std::get_if<TreeOp>(&op))
     return std::ranges::any_of(tree->actions, [](const TreeAction& action) {
       return action.kind != TreeAction::kRemove && action.kind != TreeAction::kUnseal;
@@ -348,7 +353,7 @@ void Replica::refuseWhatGrows(std::vector<Waiting>& batch) {
   if (room == Room::kPlenty) return;
   auto view = storage_.store().snapshot();
   std::erase_if(batch, [&](Waiting& one) {
-    bool mayGrow = grows(one.command.op);
+    bool mayGrow = grows(one.command.op, *view);
     if ((room == Room::kReserve && !mayGrow) || isRepeated(one.command, *view)) return false;
     // The callers of a batch have had their replies, so it must not fail.
     bool isBatch = std::holds_alternative<BatchOp>(one.command.op);
