@@ -72,9 +72,13 @@ kj::Promise<void> ObjectCheck::requireReplicas(std::vector<Replicated> objects, 
   const auto flaws = co_await compareReplicas(served, found);
   std::set<size_t> positions;
   for (const Flaw& flaw : flaws) positions.insert(flaw.position);
-  std::map<uint32_t, std::vector<Replicated>> suspects;  // by chain
-  for (size_t position : positions)
-    suspects[served[position].chain.value].push_back(served[position]);
+  // By chain, in parts that take one request: each has its own timeout.
+  std::map<std::pair<uint32_t, size_t>, std::vector<Replicated>> suspects;
+  std::map<uint32_t, size_t> counts;
+  for (size_t position : positions) {
+    const uint32_t chain = served[position].chain.value;
+    suspects[{chain, counts[chain]++ / kStatObjectsMax}].push_back(served[position]);
+  }
   co_await forEachInParallel(suspects, kExaminedAtOnceMax,
                              [&](const auto& entry) { return confirmFlaws(entry.second, found); });
 }
