@@ -10,7 +10,6 @@ namespace trainfs::tiering {
 namespace {
 
 constexpr uint8_t kHeatVersion = 1;
-constexpr size_t kHeatRecordBytes = 25;
 constexpr double kStoredRateMax = 1e30;
 // A file that has missed this many reads at some rate is no longer read at that rate, however hot
 // it was before.

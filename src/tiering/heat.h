@@ -57,6 +57,7 @@ struct Rates {
 // `observedHours` is how long the file's reads have been counted.
 Rates ratesOf(const Heat& heat, double observedHours, const HeatClock& clock);
 
+inline constexpr size_t kHeatRecordBytes = 25;
 std::string encodeHeat(const Heat& heat);
 std::optional<Heat> decodeHeat(std::string_view record);
 

@@ -2,10 +2,10 @@
 // what is damaged, or a value that is written and read back the same.
 #include <kj/exception.h>
 
-#include "mds/state/model/access_time_records.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
+#include "mds/state/model/table_records.h"
 #include "mds/state/model/totals_record.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/moves.h"
@@ -38,6 +38,10 @@ std::vector<std::string> fuzz::seeds() {
       encodeSession({.id = {2}, .epoch = 1, .clientName = "host:/mnt"}),
       encodeOst(ost),
       encodeNumber(77),
+      encodeTableTiers({}),
+      encodeTableChunk(kAccessTimeTable, TableEntries{{.inode = {5}}, {.inode = {6}}}),
+      encodeTableChunk(kFileHeatTable, TableEntries{{.inode = {5}}, {.inode = {6}}}),
+      tableChunkKey(kFileHeatTable.id, 1, {5}),
       entryKey({1}, {.hash = 4}, "name"),
       xattrKey({1}, "user.x"),
       sessionKey({2}),
@@ -98,12 +102,18 @@ void decodeAsAcl(std::string_view bytes) {
 }
 
 // These decoders do not throw, so every input goes through them.
-void decodeAsAccessTimes(std::string_view bytes) {
-  if (const auto tiers = decodeAccessTiers(bytes)) require(encodeAccessTiers(*tiers) == bytes);
-  const auto first = seekInAccessChunk(bytes, kNoInode);
-  if (const auto entries = decodeAccessChunk({UINT64_MAX}, bytes))
-    require(encodeAccessChunk(*entries) == bytes && first && first->inode == (*entries)[0].inode);
-  isAccessRecordIntact(bytes, bytes);
+void decodeAsTables(std::string_view bytes) {
+  if (const auto tiers = decodeTableTiers(bytes)) require(encodeTableTiers(*tiers) == bytes);
+  for (const TieredTable table : kTieredTables) {
+    const auto first = seekInTableChunk(table, bytes, kNoInode);
+    const auto entries = entriesOfTableRecord(tableChunkKey(table.id, 0, {UINT64_MAX}), bytes);
+    if (!entries) continue;
+    require(encodeTableChunk(table, *entries) == bytes);
+    require(first && first->inode == entries->front().inode);
+    const auto last = seekInTableChunk(table, bytes, entries->back().inode);
+    require(last && last->value == entries->back().value);
+  }
+  entriesOfTableRecord(bytes, bytes);
 }
 
 template <typename... Records>
@@ -116,7 +126,7 @@ void decodeAsTotals(std::string_view bytes) {
 }
 
 void decodeAs(uint8_t kind, std::string_view bytes) {
-  decodeAsAccessTimes(bytes);
+  decodeAsTables(bytes);
   switch (kind) {
     case 0:
       roundTrip(bytes, [](auto bytes) { return decodeInode({5}, bytes); }, encodeInode);

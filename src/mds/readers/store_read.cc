@@ -19,10 +19,10 @@ void faultInValue(std::string_view value) {
   if (!value.empty()) (void)bytes[value.size() - 1];
 }
 
-// No cache is recalled for a read's access time, so a result may lack the latest ones. Every other
-// change of a file's atime also changes its inode record.
+// No cache is recalled for a read's access time or heat, so a result may lack the latest ones.
+// Every other change of a file's atime also changes its inode record.
 bool mayOutdateResult(std::string_view keyOrPrefix) {
-  return !keyOrPrefix.starts_with(kAccessTiersKey);
+  return !keyOrPrefix.starts_with(kTablesPrefix);
 }
 
 class KeyRecordingView final : public View {

@@ -8,6 +8,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/stored_heat.h"
 
 namespace trainfs::mds {
 namespace {
@@ -19,6 +20,7 @@ void touchEntry(const View& view, InodeId parent, const std::string& name) {
   if (!directory || !checkName(name)) return;
   if (const auto entry = findEntry(view, *directory, name)) {
     touchNode(view, entry->record.inode);
+    (void)HeatReader(view).find(entry->record.inode);
     (void)isEmpty(view, entry->record.inode);
   }
 }

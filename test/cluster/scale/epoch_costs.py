@@ -81,7 +81,7 @@ def has_access_time(name):
     return found.st_atime_ns > found.st_ctime_ns
 
 
-def first_read():
+def check_epoch(is_stored):
     names = shuffled(DATASETS[0])
     stat_all(names)
     before = written_bytes()
@@ -89,12 +89,34 @@ def first_read():
         assert Path(MOUNT, name).read_bytes() == b"\0"
     # The last batch follows within seconds.
     deadline = time.monotonic() + 60
-    while not has_access_time(names[-1]):
-        assert time.monotonic() < deadline, "the MDS does not get the access times"
+    while not is_stored(names[-1]):
+        assert time.monotonic() < deadline, "the MDS does not learn of the reads"
         time.sleep(1)
     each = max(after - earlier for earlier, after in zip(before, written_bytes(), strict=True)) / len(names)
-    print(f"{each:.0f} bytes written for each of {len(names)} files")
+    print(f"{STEP}: {each:.0f} bytes written for each of {len(names)} files")
     assert each < 512
+
+
+def first_read():
+    check_epoch(has_access_time)
+
+
+def heat_of(name):
+    return dict(line.split("=") for line in os.getxattr(f"{MOUNT}/{name}", "trainfs.heat").decode().splitlines())
+
+
+def is_warm(name):
+    return float(heat_of(name)["reads_per_hour"]) > 0
+
+
+def heated_read():
+    """The MDS stores heat after 1/360 of an hour. stored_heat() proves that the count has included all of it."""
+    check_epoch(lambda name: is_warm(name) and float(heat_of(name)["idle_hours"]) >= 0.03)
+
+
+def stored_heat():
+    assert all(is_warm(name) for name in DATASETS[0])
+    assert not any(is_warm(name) for name in shuffled(DATASETS[1], 0.02))
 
 
 def access_times():

@@ -1,5 +1,5 @@
 # A share of a dataset costs the MDS in proportion to its files, a whole one takes few requests, and the first read
-# writes little to the MDT.
+# writes little to the MDT. So does a read that counts as heat.
 # Full only: the store has to be much larger than a batch of access times.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -17,7 +17,10 @@ workload() {
 }
 
 for step in make mount_share library_share whole first_read; do workload "$step"; done
+"$tfs" set_param heat=on heat-hour-ms=360000 "$WORK/a" >/dev/null
+workload heated_read
 minicluster kill mds
 minicluster start mds
 workload access_times
+workload stored_heat
 "$tfs" fsck "$WORK/a" || fail "tfs fsck finds something"

@@ -185,7 +185,7 @@ TEST_CASE_METHOD(OnlyReplica, "a store that writes into its reserve gets small b
   CHECK(replica.entries() == 4);
 }
 
-TEST_CASE_METHOD(OnlyReplica, "the table of access times does not grow into the reserve") {
+TEST_CASE_METHOD(OnlyReplica, "access times and heat do not grow into the reserve") {
   const auto errorOf = [&](Operation op) {
     return replica.append({.now = {6, 0}, .op = std::move(op)}).wait(io.waitScope).error;
   };
@@ -193,6 +193,7 @@ TEST_CASE_METHOD(OnlyReplica, "the table of access times does not grow into the 
   storage.setRoom(Room::kReserve);
   CHECK(errorOf(AccessedOp{{{kRootInode, {7, 0}, 0}}}) == ENOSPC);
   CHECK(errorOf(AccessedOp{{{.inode = kRootInode}}}) == 0);
+  CHECK(errorOf(HeatOp{}) == ENOSPC);
 }
 
 TEST_CASE_METHOD(OnlyReplica,

@@ -6,9 +6,9 @@
 #include <algorithm>
 
 #include "mds/state/accounting/quota.h"
-#include "mds/state/model/access_time_records.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/model/command_record.h"
+#include "mds/state/model/table_records.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
@@ -118,9 +118,7 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     case 'J':
       return requireInode("layout generation belongs to a missing inode: inode", inodeIn(key));
     case 'U':
-      if (!isAccessRecordIntact(key, value))
-        problem("corrupt record of access times: bytes", value.size());
-      return;
+      return visitTable(key, value);
     case 'E':
       return requireInode("heat belongs to a missing inode: inode", inodeIn(key));
     case 'C':
@@ -137,6 +135,15 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     default:
       problem("unknown key type", static_cast<uint8_t>(key[0]));
   }
+}
+
+void StoreCheck::visitTable(std::string_view key, std::string_view value) {
+  const auto entries = entriesOfTableRecord(key, value);
+  if (!entries) return problem("corrupt record of access times or heat: bytes", value.size());
+  if (key[1] != kFileHeatTable.id) return;
+  for (const auto& entry : *entries)
+    requireInode("heat belongs to a missing inode: inode", entry.inode);
+  budget_ -= std::min<uint64_t>(budget_, entries->size());
 }
 
 // ---- inodes ----

@@ -22,6 +22,7 @@ FactFinder::FactFinder(const View& view, TierTable& tiers, const DirectoryPaths&
       tiers_(tiers),
       paths_(paths),
       heat_(heat),
+      storedHeat_(view),
       rootLayout_(rootLayout),
       clock_(heat.clock()),
       rulesPin_(std::ranges::any_of(tiers.rules().rules, &tiering::Rule::pin)) {}
@@ -91,7 +92,7 @@ tiering::FileFacts FactFinder::factsOf(const InodeRecord& file, const Layout& la
   // Users can set mtime to any value, but not ctime.
   const int64_t writtenMs = plausibleMs(std::min(attributes.mtime, attributes.ctime));
   facts.ageHours = clock_.hoursSince(std::max(observedSinceMs, writtenMs));
-  facts.rates = tiering::ratesOf(heat_.heatOf(view_, facts.inode),
+  facts.rates = tiering::ratesOf(heat_.heatOf(storedHeat_, facts.inode),
                                  clock_.hoursSince(observedSinceMs), clock_);
   return facts;
 }

@@ -36,6 +36,7 @@ class FactFinder {
   TierTable& tiers_;
   const DirectoryPaths& paths_;
   const HeatTable& heat_;
+  HeatReader storedHeat_;
   const std::string& rootLayout_;
   const tiering::HeatClock clock_;
   const bool rulesPin_;

@@ -6,7 +6,6 @@
 #include "mds/cluster/placement/choices.h"
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/cluster/services/own_commands.h"
-#include "mds/state/model/keys.h"
 
 namespace trainfs::mds {
 namespace {
@@ -21,11 +20,10 @@ tiering::HeatClock HeatTable::clock() const {
   return {(now.seconds * 1000) + (now.nanoseconds / 1'000'000), tiers_.hourMs()};
 }
 
-tiering::Heat HeatTable::heatOf(const View& view, InodeId inode) const {
+tiering::Heat HeatTable::heatOf(HeatReader& stored, InodeId inode) const {
   if (const auto found = files_.find(inode); found != files_.end()) return found->second;
-  const auto record = view.get(heatKey(inode));
   // A corrupt record is replaced at the next read.
-  const auto heat = record ? tiering::decodeHeat(*record) : std::nullopt;
+  const auto heat = stored.find(inode);
   return heat && !clock().isFromWrongClock(heat->readAtMs) ? *heat : tiering::Heat{};
 }
 
@@ -43,6 +41,7 @@ int HeatTable::report(capnp::List<rpc::FileReads>::Reader reads) {
   if (reads.size() > tiering::kFilesPerReportMax) return E2BIG;
   if (!tiers_.tracksHeat()) return 0;
   const auto view = parts_.store.snapshot();
+  HeatReader stored(*view);
   const auto now = clock();
   for (const auto file : reads) {
     const InodeId inode{file.getInode()};
@@ -52,7 +51,7 @@ int HeatTable::report(capnp::List<rpc::FileReads>::Reader reads) {
     if (weight == 0) continue;
     const tiering::Reads counts{weight * file.getSequential(), weight * file.getRandom(),
                                 weight * static_cast<double>(file.getBytes())};
-    const auto heat = tiering::withReads(heatOf(*view, inode), counts, now);
+    const auto heat = tiering::withReads(heatOf(stored, inode), counts, now);
     files_[inode] = heat;
     if (isNew) queue_.push_back({inode, parts_.timer.now()});
   }
@@ -80,9 +79,11 @@ kj::Promise<void> HeatTable::storeBatch() {
   for (; !queue_.empty() && updates.size() < tiering::kFilesPerReportMax; queue_.pop_front())
     updates.emplace_back(queue_.front().inode, files_.at(queue_.front().inode));
   const auto earliestNext = parts_.timer.now() + (updates.size() * kPausePerHeatRecord);
-  co_await parts_.commands.run(HeatOp{tiering::encodeHeatUpdates(updates)});
+  const auto outcome = co_await parts_.commands.run(HeatOp{tiering::encodeHeatUpdates(updates)});
+  // While the MDT is full the heat stays here, or files in use would look cold.
+  const bool isRefused = outcome.error == ENOSPC;
   for (const auto& [inode, heat] : updates) {
-    if (files_.at(inode) == heat)
+    if (!isRefused && files_.at(inode) == heat)
       files_.erase(inode);
     else
       queue_.push_back({inode, parts_.timer.now()});

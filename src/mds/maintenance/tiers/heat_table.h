@@ -13,6 +13,7 @@
 #include "mds/base/condition.h"
 #include "mds/maintenance/policy/policy_parts.h"
 #include "mds/maintenance/tiers/tier_table.h"
+#include "mds/state/namespace/stored_heat.h"
 #include "tiering/heat.h"
 
 namespace trainfs::mds {
@@ -25,7 +26,7 @@ class HeatTable {
 
   // Returns an errno. EBUSY: the table is overloaded, and the client should skip its next reports.
   int report(capnp::List<rpc::FileReads>::Reader reads);
-  tiering::Heat heatOf(const View& view, InodeId inode) const;
+  tiering::Heat heatOf(HeatReader& stored, InodeId inode) const;
   tiering::HeatClock clock() const;
   uint64_t dropped() const { return dropped_; }
 

@@ -15,6 +15,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/paged_scan.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/stored_heat.h"
 #include "striping/layout.h"
 #include "tiering/rule_file.h"
 #include "trainfs/base/logging.h"
@@ -29,12 +30,13 @@ constexpr kj::Duration kTrackingRetryDelay = 10 * kj::SECONDS;
 void touchTierPage(const View& view, InodeId after, bool needsNames) {
   ScanPage page({.recordsMax = kInodesPerTierPage, .skipsCorrupt = true});
   std::set<InodeId> parents;
+  HeatReader heat(view);
   FileCursor(after).advance(view, page, [&](const InodeRecord& file) {
     const InodeId inode = file.attributes.inode;
     const Layout layout = decodeLayoutOf(file);
     if (!striping::anyExists(layout) || isFurtherHolder(view, inode, layout)) return;
     (void)pinOf(view, file);
-    (void)view.get(heatKey(inode));
+    (void)heat.find(inode);
     (void)view.hasAny(byInodePrefix(Relation::kWriter, inode));
     if (needsNames) (void)entryAt(view, {file.parent, EntryPlace::fromCookie(file.place)});
     if (parents.insert(file.parent).second) touchPath(view, file.parent);

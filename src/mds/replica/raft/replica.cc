@@ -38,6 +38,7 @@ bool grows(const Operation& op, const View& view) {
     return featureLevels(view).level >= kLevelScale &&
            std::ranges::any_of(accessed->files,
                                [](const Accessed& file) { return file.time != Time{}; });
+  if (std::holds_alternative<HeatOp>(op)) return featureLevels(view).level >= kLevelScale;
   if (const auto* tree = std::get_if<TreeOp>(&op))
     return std::ranges::any_of(tree->actions, [](const TreeAction& action) {
       return action.kind != TreeAction::kRemove && action.kind != TreeAction::kUnseal;

@@ -263,15 +263,18 @@ std::string heatKey(InodeId inode) {
   return tagged(kHeatPrefix, inode.value);
 }
 
-std::string accessTierPrefix(uint8_t tier) {
-  return tagged(kAccessTiersKey, tier);
+std::string tableKey(char table) {
+  return tagged(kTablesPrefix, static_cast<uint8_t>(table));
 }
-std::string accessChunkKey(uint8_t tier, InodeId bound) {
-  return tagged(kAccessTiersKey, tier, bound.value);
+std::string tableTierPrefix(char table, uint8_t tier) {
+  return tagged(kTablesPrefix, static_cast<uint8_t>(table), tier);
 }
-std::optional<InodeId> boundOfAccessChunkKey(std::string_view key) {
-  if (key.size() != 1 + 1 + 8) return std::nullopt;
-  return InodeId{readBigEndian(key.substr(2))};
+std::string tableChunkKey(char table, uint8_t tier, InodeId bound) {
+  return tagged(kTablesPrefix, static_cast<uint8_t>(table), tier, bound.value);
+}
+std::optional<TableChunkKey> parseTableChunkKey(std::string_view key) {
+  if (key.size() != 1 + 1 + 1 + 8) return std::nullopt;
+  return TableChunkKey{key[1], static_cast<uint8_t>(key[2]), {readBigEndian(key.substr(3))}};
 }
 
 std::string ostKey(uint32_t index) {

@@ -13,9 +13,9 @@
 //   'M' inode                            move in progress
 //   'M' inode generation:32              interrupted move, whose mover may still write
 //   'J' inode                            highest layout generation that an ended move has used
-//   'E' inode                            heat of a file
-//   'U'                                  sizes of the tiers of access times
-//   'U' tier:8 inode                     access times of files up to that inode
+//   'E' inode                            heat of a file, stored below kLevelScale
+//   'U' table:8                          sizes of the tiers of a table: access times or heat
+//   'U' table:8 tier:8 inode             its values for files up to that inode
 //   'R' inode generation:32 holder       a file that shares these objects
 //   'Y' inode generation:32              layout record of replaced objects that are kept
 //   'H' session directory                hold of a directory
@@ -150,10 +150,16 @@ std::string usedGenerationKey(InodeId inode);
 inline constexpr std::string_view kHeatPrefix = "E";
 std::string heatKey(InodeId inode);
 
-inline constexpr std::string_view kAccessTiersKey = "U";  // also the prefix of the chunks
-std::string accessTierPrefix(uint8_t tier);
-std::string accessChunkKey(uint8_t tier, InodeId bound);
-std::optional<InodeId> boundOfAccessChunkKey(std::string_view key);  // nothing: it is corrupt
+inline constexpr std::string_view kTablesPrefix = "U";
+std::string tableKey(char table);  // also the prefix of its chunks
+std::string tableTierPrefix(char table, uint8_t tier);
+std::string tableChunkKey(char table, uint8_t tier, InodeId bound);
+struct TableChunkKey {
+  char table = 0;
+  uint8_t tier = 0;
+  InodeId bound;
+};
+std::optional<TableChunkKey> parseTableChunkKey(std::string_view key);
 
 inline constexpr std::string_view kSharesPrefix = "R", kReplacedPrefix = "Y";
 std::string sharesPrefix(InodeId source);

@@ -9,6 +9,7 @@
 #include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/tiered_table.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 #include "trainfs/protocol/clock_skew.h"
@@ -27,6 +28,7 @@ void destroy(Txn& txn, const InodeRecord& record, Time now) {
   txn.erase(dataKey(inode));
   txn.erase(usedGenerationKey(inode));
   txn.erase(heatKey(inode));
+  if (record.isRegular()) eraseFromTable(txn, kFileHeatTable, inode);
   eraseAccessTime(txn, record.attributes);
   txn.erase(inodeKey(inode));
   charge(txn, &record.attributes, nullptr, now);

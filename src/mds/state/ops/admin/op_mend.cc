@@ -20,6 +20,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/recount.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/tiered_table.h"
 #include "mds/state/ops/op_run.h"
 #include "mds/state/txn/parts.h"
 #include "trainfs/protocol/acl_names.h"
@@ -71,7 +72,7 @@ class Mender {
           abandonMove(txn_, inodeIn(op_.key), move);
         return;
       case 'U':
-        return eraseUnless(isAccessRecordIntact(op_.key, value));
+        return mendTableRecord(txn_, op_.key, value);
       case 'J':
       case 'E':
         return eraseUnless(txn_.get(inodeKey(inodeIn(op_.key))).has_value());

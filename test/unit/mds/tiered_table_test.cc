@@ -1,4 +1,4 @@
-// The table of access times: what it returns, and how much it writes.
+// The tables of access times and of heat: what they return, and how much they write.
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -12,10 +12,12 @@
 
 #include "fixture.h"
 #include "lib/cpp/seed.h"
+#include "lib/cpp/store_problems.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/access_time_table.h"
+#include "mds/state/namespace/stored_heat.h"
 
-namespace trainfs::mds::access_times_test {
+namespace trainfs::mds::tiered_table_test {
 
 // Counts a page for each value that is written, as if no two of them ever shared a commit.
 struct PageCounter final : Txn {
@@ -64,7 +66,7 @@ TEMPLATE_TEST_CASE("access times are kept outside the inode record", "[mds]", Me
   CHECK(read({-3, 0}) == Time{-3, 0});
   CHECK(read({6000, 0}) == Time{6000, 0});
   REQUIRE(fs.error(UnlinkOp{.parent = kRootInode, .name = "file"}) == 0);
-  CHECK_FALSE(fs.view()->hasAny(kAccessTiersKey));
+  CHECK_FALSE(fs.view()->hasAny(kTablesPrefix));
 }
 
 TEST_CASE("an MDT below the level stores access times in the inode record", "[mds]") {
@@ -73,7 +75,7 @@ TEST_CASE("an MDT below the level stores access times in the inode record", "[md
   const InodeId file = fs.file(kRootInode, "file");
   REQUIRE(fs.error(AccessedOp{{{file, {5000, 1}, 0}}}) == 0);
   CHECK(fs.attributes(file).atime == Time{5000, 1});
-  CHECK_FALSE(fs.view()->hasAny(kAccessTiersKey));
+  CHECK_FALSE(fs.view()->hasAny(kTablesPrefix));
 }
 
 TEST_CASE("the table of access times agrees with a map", "[mds]") {
@@ -96,7 +98,7 @@ TEST_CASE("the table of access times agrees with a map", "[mds]") {
       times[file] = 0;
     }
   }
-  CHECK(txn->hasAny(accessTierPrefix(2)));
+  CHECK(txn->hasAny(tableTierPrefix(kAccessTimeTable.id, 2)));
   AccessTimeReader reader(*txn);
   size_t wrong = 0;
   for (uint64_t i = 1; i <= kFiles; ++i) {
@@ -104,8 +106,8 @@ TEST_CASE("the table of access times agrees with a map", "[mds]") {
       wrong += reader.current(fileNumbered(file)).atime.nanoseconds != times[file] ? 1 : 0;
   }
   CHECK(wrong == 0);
-  txn->forEach(kAccessTiersKey,
-               [](auto key, auto value) { REQUIRE(isAccessRecordIntact(key, value)); });
+  txn->forEach(kTablesPrefix,
+               [](auto key, auto value) { REQUIRE(entriesOfTableRecord(key, value)); });
 }
 
 TEST_CASE("a shuffled read of many files writes few pages", "[mds]") {
@@ -127,12 +129,84 @@ TEST_CASE("a corrupt chunk of access times fails no request", "[mds]") {
   MemStore store;
   const auto txn = store.begin();
   putAccessTimes(*txn, {{{5}, 1}});
-  const auto key = accessChunkKey(0, {UINT64_MAX});
+  const auto key = tableChunkKey(kAccessTimeTable.id, 0, {UINT64_MAX});
   txn->put(key, "corrupt");
-  CHECK_FALSE(isAccessRecordIntact(key, "corrupt"));
+  CHECK_FALSE(entriesOfTableRecord(key, "corrupt"));
   CHECK(withAccessTime(*txn, fileNumbered(5)).atime == Time{});
   putAccessTimes(*txn, {{{5}, 2}});
   CHECK(withAccessTime(*txn, fileNumbered(5)).atime == Time{0, 2});
 }
 
-}  // namespace trainfs::mds::access_times_test
+tiering::Heat heatAt(int64_t ms) {
+  return {.readAtMs = ms, .recent = 1, .recentBytes = 2, .sequential = 3, .random = 4};
+}
+
+HeatOp heatOp(const tiering::HeatUpdates& updates) {
+  return {tiering::encodeHeatUpdates(updates)};
+}
+
+TEMPLATE_TEST_CASE("a heat record counts until the table has the file", "[mds]", MemStore,
+                   LmdbStore) {
+  Fixture<TestType> fs;
+  REQUIRE(fs.error(RaiseLevelOp{.floor = kLevelScale, .level = kLevelWriteBehind}) == 0);
+  const InodeId file = fs.file(kRootInode, "file"), other = fs.file(kRootInode, "other");
+  const auto heatOf = [&](InodeId inode) { return HeatReader(*fs.view()).find(inode); };
+  REQUIRE(fs.error(heatOp({{file, heatAt(1)}, {other, heatAt(2)}})) == 0);
+  CHECK_FALSE(fs.view()->hasAny(kTablesPrefix));
+  const auto record = fs.content().at(heatKey(file));
+
+  REQUIRE(fs.error(RaiseLevelOp{.floor = kLevelScale, .level = kLevelScale}) == 0);
+  CHECK(heatOf(file) == heatAt(1));
+  const InodeId missing{other.value + 100};
+  REQUIRE(fs.error(heatOp({{file, heatAt(4)}, {missing, heatAt(5)}, {file, heatAt(3)}})) == 0);
+  CHECK(heatOf(file) == heatAt(3));
+  CHECK(heatOf(other) == heatAt(2));
+  CHECK_FALSE(heatOf(missing));
+  CHECK(fs.content().at(heatKey(file)) == record);
+  REQUIRE(fs.error(SetAttrOp{.inode = file, .mask = kSetAtime, .atime = {7, 0}}) == 0);
+  CHECK(heatOf(file) == heatAt(3));
+
+  REQUIRE(fs.error(UnlinkOp{.parent = kRootInode, .name = "file"}) == 0);
+  CHECK_FALSE(heatOf(file));
+  CHECK_FALSE(fs.view()->hasAny(kTablesPrefix));
+}
+
+TEST_CASE("the heat of a shuffled epoch writes few pages", "[mds]") {
+  constexpr uint64_t kFiles = 16 * tiering::kFilesPerReportMax;
+  std::vector<int64_t> order(kFiles);
+  std::iota(order.begin(), order.end(), 2);
+  std::ranges::shuffle(order, std::mt19937_64(kFiles));
+  MemStore store;
+  PageCounter txn(store);
+  TableEntries batch;
+  for (const int64_t file : order) {
+    batch.push_back(TableEntry::of({uint64_t(file)}, tiering::encodeHeat(heatAt(file))));
+    if (batch.size() == tiering::kFilesPerReportMax)
+      putInTable(txn, kFileHeatTable, std::exchange(batch, {}));
+  }
+  CHECK(txn.pages <= kFiles / 6);
+  CHECK(txn.hasAny(tableTierPrefix(kFileHeatTable.id, 2)));
+  HeatReader reader(txn);
+  CHECK(std::ranges::all_of(
+      order, [&](int64_t file) { return reader.find({uint64_t(file)}) == heatAt(file); }));
+}
+
+TEST_CASE("a repair removes corrupt chunks and the heat of missing inodes", "[mds]") {
+  Fixture<MemStore> fs;
+  REQUIRE(fs.error(RaiseLevelOp{.floor = kLevelScale, .level = kLevelScale}) == 0);
+  const InodeId file = fs.file(kRootInode, "file"), missing{file.value + 100};
+  {
+    const auto txn = fs.store.begin();
+    const auto heat = tiering::encodeHeat(heatAt(1));
+    putInTable(*txn, kFileHeatTable, {TableEntry::of(file, heat), TableEntry::of(missing, heat)});
+    txn->put(tableChunkKey(kFileHeatTable.id, 1, {UINT64_MAX}), "corrupt");
+    txn->commit();
+  }
+  const auto problems = damageOf(*fs.view());
+  CHECK(problems.size() == 2);
+  for (const auto& problem : problems) REQUIRE(fs.error(problem.mend) == 0);
+  CHECK(problemsOf(*fs.view()).empty());
+  CHECK(HeatReader(*fs.view()).find(file) == heatAt(1));
+}
+
+}  // namespace trainfs::mds::tiered_table_test
