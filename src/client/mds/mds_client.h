@@ -265,7 +265,7 @@ struct MdsClientOptions {
   bool allowsWriteBehind = false;  // see MdsClient::writesBehind(); not with `soft`
   // Sessions renew half as often, and not at all while they are unused. Not with a kernel cache.
   bool idles = false;
-  // The MDS ends the sessions as soon as this process exits: see Lifeline. Not with `records`.
+  // The MDS ends the sessions as soon as this process exits: see SessionLifeline. Not with `records`.
   bool hasLifeline = false;
 };
 

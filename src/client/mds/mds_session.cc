@@ -204,7 +204,7 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
 
 void MdsSession::startLifeline(Connection& connection, rpc::SessionOpened::Reader opened,
                                bool fresh) {
-  const Lifeline::Offer offer{link_.id, opened.getLifelineToken(), opened.getPeerPort()};
+  const SessionLifeline::Offer offer{link_.id, opened.getLifelineToken(), opened.getPeerPort()};
   link_.awaitsLifeline = fresh && offer.token != 0;
   if (offer.token == 0) return;
   auto attached = attachLifeline(kj::addRef(connection), offer, fresh).fork();
@@ -219,12 +219,12 @@ void MdsSession::startLifeline(Connection& connection, rpc::SessionOpened::Reade
 
 // After a failover, other clients wait for the sessions that resume, so those go first. Without a
 // lifeline the session works as well, but it outlasts the process by its lease.
-kj::Promise<void> MdsSession::attachLifeline(kj::Own<Connection> connection, Lifeline::Offer offer,
+kj::Promise<void> MdsSession::attachLifeline(kj::Own<Connection> connection, SessionLifeline::Offer offer,
                                              bool fresh) {
   if (!fresh) co_await servers_.pause(servers_.spread() * 8);
   for (int attempt = 1; attempt <= kLifelineAttempts; ++attempt) {
     try {
-      co_await Lifeline::attach(*connection, offer, servers_, timer_);
+      co_await SessionLifeline::attach(*connection, offer, servers_, timer_);
       co_return;
     } catch (const kj::Exception& exception) {
       spdlog::debug("cannot open a second connection to the MDS: {}", words(exception));

@@ -54,7 +54,7 @@ class MdsSession final {
              BootClock::time_point asked);
   kj::Promise<void> renewUntilLost(Connection& connection);
   void startLifeline(Connection& connection, rpc::SessionOpened::Reader opened, bool fresh);
-  kj::Promise<void> attachLifeline(kj::Own<Connection> connection, Lifeline::Offer offer,
+  kj::Promise<void> attachLifeline(kj::Own<Connection> connection, SessionLifeline::Offer offer,
                                    bool fresh);
 
   const MdsClientOptions& options_;

@@ -64,9 +64,9 @@ client::MdsClientOptions mdsOptions(const Options& options, const std::string& u
           .rack = options.rack,
           .keyring = keyring,
           .uuid = uuid,
+          .takesPartialMap = true,
           .idles = true,
-          .hasLifeline = true,
-          .takesPartialMap = true};
+          .hasLifeline = true};
 }
 
 client::DataClientOptions dataOptions(const Options& options) {

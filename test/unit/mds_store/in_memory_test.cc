@@ -113,7 +113,7 @@ TEST_CASE("recent changes affect only the reads of their keys") {
   ReadSet all;
   all.addPrefix(kInodesPrefix);
   ReadSet accessTimes;
-  accessTimes.addPrefix(accessTierPrefix(0));
+  accessTimes.addPrefix(tableTierPrefix('a', 0));
 
   uint64_t position = changes.position();
   REQUIRE_FALSE(changes.mayAffect(all, position));
@@ -122,7 +122,7 @@ TEST_CASE("recent changes affect only the reads of their keys") {
   REQUIRE_FALSE(changes.mayAffect(set, position));
   REQUIRE(changes.mayAffect(all, position));
   REQUIRE_FALSE(changes.mayAffect(accessTimes, position));
-  put(store, accessChunkKey(0, {9}), "");
+  put(store, tableChunkKey('a', 0, {9}), "");
   REQUIRE(changes.mayAffect(accessTimes, position));
   put(store, directoryPrefix({8}) + "new", "");
   REQUIRE(changes.mayAffect(set, position));

@@ -30,8 +30,8 @@ uint16_t localPortOfStream(kj::AsyncIoStream& stream) {
 // The kernel also resets a connection that has unread data, which only the main one can have. So
 // that is the one to reset. But a proxy that fails would then look like an exit. If the port shows
 // that there may be one, the roles are swapped, and an exit with unread data goes unnoticed.
-kj::Promise<void> Lifeline::attach(MdsConnection& main, Offer offer, MdsServers& servers,
-                                   kj::Timer& timer) {
+kj::Promise<void> SessionLifeline::attach(MdsConnection& main, Offer offer, MdsServers& servers,
+                                          kj::Timer& timer) {
   const bool resetsMain = localPortOfStream(*main.stream) == offer.peerPort;
   auto own = co_await servers.connectAgain(main);
   auto call = own->mds.openSessionRequest();
@@ -40,17 +40,18 @@ kj::Promise<void> Lifeline::attach(MdsConnection& main, Offer offer, MdsServers&
   request.setToken(offer.token);
   request.setResetsMain(resetsMain);
   request.setPort(localPortOfStream(*own->stream));
-  auto lifeline = std::make_shared<Lifeline>(*main.stream, kj::mv(own), resetsMain);
+  auto lifeline = std::make_shared<SessionLifeline>(*main.stream, kj::mv(own), resetsMain);
   const auto reply = co_await timer.timeoutAfter(MdsServers::kConnectTimeout, call.send());
   if (reply.getOpened().getError() == 0) main.lifeline = std::move(lifeline);
 }
 
-Lifeline::Lifeline(kj::AsyncIoStream& main, kj::Own<MdsConnection> own, bool resetsMain)
+SessionLifeline::SessionLifeline(kj::AsyncIoStream& main, kj::Own<MdsConnection> own,
+                                 bool resetsMain)
     : main_(main), own_(kj::mv(own)), resetsMain_(resetsMain) {
   setResetOnClose(resetsMain_ ? main_ : *own_->stream, true);
 }
 
-Lifeline::~Lifeline() {
+SessionLifeline::~SessionLifeline() {
   setResetOnClose(*own_->stream, resetsMain_);
   setResetOnClose(main_, false);
 }

@@ -12,7 +12,7 @@
 
 namespace trainfs::client {
 
-class Lifeline {
+class SessionLifeline {
  public:
   // From the reply that has opened or resumed the session.
   struct Offer {
@@ -23,10 +23,10 @@ class Lifeline {
   static kj::Promise<void> attach(MdsConnection& main, Offer offer, MdsServers& servers,
                                   kj::Timer& timer);
 
-  Lifeline(kj::AsyncIoStream& main, kj::Own<MdsConnection> own, bool resetsMain);
+  SessionLifeline(kj::AsyncIoStream& main, kj::Own<MdsConnection> own, bool resetsMain);
   // Closes the connection in the way that does not stand for an exit.
-  ~Lifeline();
-  KJ_DISALLOW_COPY_AND_MOVE(Lifeline);
+  ~SessionLifeline();
+  KJ_DISALLOW_COPY_AND_MOVE(SessionLifeline);
 
  private:
   kj::AsyncIoStream& main_;

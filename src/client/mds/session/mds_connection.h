@@ -17,7 +17,7 @@
 
 namespace trainfs::client {
 
-class Lifeline;
+class SessionLifeline;
 
 struct MdsConnection : kj::Refcounted {
   explicit MdsConnection(kj::Own<kj::AsyncIoStream> connected)
@@ -45,7 +45,7 @@ struct MdsConnection : kj::Refcounted {
   // A map update that overtook the reply to openSession. Its call waits for the fulfiller.
   kj::Own<rpc::MapUpdate::Reader> earlyUpdate;
   kj::Own<kj::PromiseFulfiller<void>> earlyUpdateTaken;
-  std::shared_ptr<Lifeline> lifeline;  // may be null; refers to `stream`
+  std::shared_ptr<SessionLifeline> lifeline;  // may be null; refers to `stream`
 };
 
 }  // namespace trainfs::client

@@ -90,7 +90,7 @@ class RestrictedSession final : public rpc::Session::Server {
     std::function<void(int error)> refuse;
     std::function<void(ReplyFilter&)> finish = nullptr;          // only if the key needs grants
     std::function<kj::Promise<void>(Inquiry&)> serve = nullptr;  // in place of the ordinary server
-    bool isRead = false;  // it changes nothing, so it may be overtaken and repeated
+    bool isRead = false;     // it changes nothing, so it may be overtaken and repeated
     bool loadsPath = false;  // before the check, without losing its place among the inode's calls
   };
 

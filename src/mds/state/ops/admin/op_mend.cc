@@ -9,7 +9,6 @@
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/accounting/totals_ledger.h"
-#include "mds/state/model/access_time_records.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
