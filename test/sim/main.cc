@@ -202,7 +202,7 @@ class Schedule {
     auto& core = leader.core();
     mds::NameCheck names(mds::NameCheck::Task::kFind,
                          {core.leader.store, core.crossMdt.participant, core.crossMdt.coordinator,
-                          core.mutations.choices, core.leader.timer});
+                          core.mutations.choices, core.leader.timer, core.leader.readers});
     for (bool end = false; !end;) {
       auto found = await(names.next());
       end = found.end;
