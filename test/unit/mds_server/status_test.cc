@@ -35,11 +35,15 @@ void checkWhole(rpc::ClusterStatus::Reader status) {
   REQUIRE(status.getMap().getOsts().size() == kOsts);
   REQUIRE(status.getReplication().getOsts().size() == kOsts);
   REQUIRE(status.getSessions().size() == kSessions);
+  // Each call of a list's getter counts against the message's traversal limit.
+  const auto osts = status.getOsts();
+  const auto addresses = status.getMap().getOsts();
+  const auto sessions = status.getSessions();
   for (uint32_t index = 0; index < kOsts; ++index) {
-    REQUIRE(status.getOsts()[index].getUuid().cStr() == std::to_string(index));
-    REQUIRE(status.getMap().getOsts()[index].getIndex() == index);
+    REQUIRE(osts[index].getUuid().cStr() == std::to_string(index));
+    REQUIRE(addresses[index].getIndex() == index);
   }
-  for (uint32_t i = 0; i < kSessions; ++i) REQUIRE(status.getSessions()[i].getId() == i + 1);
+  for (uint32_t i = 0; i < kSessions; ++i) REQUIRE(sessions[i].getId() == i + 1);
 }
 
 TEST_CASE("a status has only the requested sections, in pages or for an older caller at once") {
