@@ -1,6 +1,7 @@
 // The log that is retained for other replicas: its limits, and what a restart finds.
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
+#include <fstream>
 #include <memory>
 
 #include "lib/cpp/temp_dir.h"
@@ -110,7 +111,7 @@ TEST_CASE("a restart finds the retained log without the entries that were replac
   SmallLog small;
   small.log->retained().keepFrom(1);
   small.commit(7, 1);
-  for (uint64_t index = 8; index <= 10; ++index) small.append(index, 2);
+  small.append(8, 2);
   small.commit(5, 3);
   small.commit(15, 4);
   const auto before = small.log->retainedTerms();
@@ -132,6 +133,36 @@ TEST_CASE("a restart finds the retained log without the entries that were replac
   small.log->retained().trim();
   CHECK(small.log->firstIndex() == 7);
   CHECK(!std::filesystem::exists(small.dir / "log/1.retained"));
+}
+
+TEST_CASE("a retained segment hides the entries that the next segment has replaced") {
+  SmallLog small;
+  small.log->retained().keepFrom(1);
+  small.commit(7, 1);
+  for (uint64_t index = 8; index <= 10; ++index) small.append(index, 2);
+  small.commit(20, 3);
+  CHECK(small.has(7, 1));
+  for (uint64_t index = 8; index <= 27; ++index) CHECK(small.has(index, 3));
+  small.open();
+  CHECK(small.log->firstIndex() == 8);
+  for (uint64_t index = 8; index <= 27; ++index) CHECK(small.has(index, 3));
+}
+
+TEST_CASE("a corrupt record does not bring back the retained entry that it replaced") {
+  SmallLog small;
+  small.log->retained().keepFrom(1);
+  small.commit(1, 1);
+  small.append(2, 2);
+  small.commit(20, 3);
+  REQUIRE(small.has(2, 3));
+  {
+    std::fstream file(small.dir / "log/1.retained", std::ios::in | std::ios::out);
+    file.seekp(14'000) << 'x';  // in the third record
+    REQUIRE(file.flush().good());
+  }
+  small.open();
+  CHECK(small.log->firstIndex() == 3);
+  CHECK(small.log->readRange(2, 1, SIZE_MAX).empty());
 }
 
 TEST_CASE("the consensus starts with the terms of a billion retained entries") {

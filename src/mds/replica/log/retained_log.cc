@@ -81,6 +81,8 @@ RetainedLog::Content RetainedLog::readContent(uint64_t sequence) const {
 
 // A leader only appends. So if a segment starts with an earlier entry of the term of `next`, all
 // entries between them have that term, and the rest of the segment need not be read.
+// If the entry before `next` has another term, it may be one that was replaced by the segment's
+// last record. The loss of that record would not show, so such a segment is not used.
 std::optional<LogTerms> RetainedLog::readTerms(uint64_t sequence, LogPosition next) const {
   const auto start = readRetainedFile(pathOf(sequence), sequence, kSegmentPeekBytes);
   const auto first = peekFirstEntry(start.bytes, start.seed);
@@ -91,6 +93,7 @@ std::optional<LogTerms> RetainedLog::readTerms(uint64_t sequence, LogPosition ne
   LogTerms terms{.firstIndex = std::min(content.firstIndex, next.index)};
   for (uint64_t index = content.firstIndex; index < next.index; ++index)
     terms.extendTo({index, content.entries[index - content.firstIndex].term});
+  if (!terms.ends.empty() && terms.ends.back().term != next.term) return std::nullopt;
   return terms;
 }
 
