@@ -437,6 +437,31 @@ TEST_CASE("writers keep pace with a copy that is short of log, but not with a de
   makeAll(all, leader, 30);
 }
 
+TEST_CASE("a slow copier delays a queue of commands only for a few seconds") {
+  Replicas all(3);
+  auto& leader = all.awaitLeader();
+  auto& copier = *all.nodes[leader.self.id % 3];
+  copier.kill();
+  makeAll(all, leader, 2);
+  const uint64_t from = leader.replica->appliedIndex();
+  leader.storage->reportedRetention = {.bytes = kGiB / 2, .limitBytes = kGiB, .storeBytes = kGiB};
+  const auto crawl = [&](int steps) {
+    for (int i = 0; i < steps; ++i) {
+      leader.replica->copying(copier.self.id, from, 0);
+      all.advance(100 * kj::MILLISECONDS);
+    }
+  };
+  crawl(1);
+  std::vector<kj::Promise<Outcome>> queue;
+  queue.reserve(50);
+  for (int i = 0; i < 50; ++i) queue.push_back(all.make(leader, "q" + std::to_string(i)));
+  crawl(20);
+  auto later = all.make(leader, "later");
+  crawl(20);
+  CHECK(queue.back().poll(all.io.waitScope));
+  CHECK(!later.poll(all.io.waitScope));
+}
+
 TEST_CASE("an empty replica asks for a copy of the store") {
   Replicas all(1);
   all.copies = false;

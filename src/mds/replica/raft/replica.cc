@@ -28,6 +28,8 @@ constexpr size_t kLetterBytesMax = 8 * kMiB;
 // The library keeps the head of each entry until it is told that the log is shorter.
 constexpr uint64_t kCompactEvery = 4096;
 constexpr kj::Duration kSlowedWritersPause = 5 * kj::MILLISECONDS;
+// However slow a copier is. Evictions and changes of chains wait in the same queue as mutations.
+constexpr std::chrono::seconds kSlowedWaitMax{3};
 constexpr int kCatchUpRoundsMax = 10;
 constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
@@ -301,7 +303,7 @@ kj::Promise<Outcome> Replica::append(Command command) {
                         waitingBytes_);
   auto answer = kj::newPromiseAndFulfiller<Outcome>();
   waitingBytes_ += bytes.size();
-  waiting_.push_back({std::move(command), std::move(bytes), kj::mv(answer.fulfiller)});
+  waiting_.push_back({std::move(command), std::move(bytes), kj::mv(answer.fulfiller), now()});
   proposing_.notify();
   return kj::mv(answer.promise);
 }
@@ -314,6 +316,16 @@ bool Replica::mayPropose() const {
   return !waiting_.empty() && proposed_.size() < underWayMax && !consensus_.isTransferring();
 }
 
+size_t Replica::overdueBytes() const {
+  const auto overdueSince = now() - kSlowedWaitMax;
+  size_t bytes = 0;
+  for (size_t i = 0; i < std::min(waiting_.size(), kLogBatchMax); ++i) {
+    if (waiting_[i].since > overdueSince) break;
+    bytes += waiting_[i].bytes.size() + sizeof(uint32_t);  // see packCommands()
+  }
+  return bytes;
+}
+
 kj::Promise<void> Replica::proposeForever() {
   for (;;) {
     while (!mayPropose()) co_await proposing_.wait();
@@ -321,7 +333,7 @@ kj::Promise<void> Replica::proposeForever() {
       co_await storage_.lookForRoom();
       if (!mayPropose()) continue;
     }
-    const size_t allowedBytes = catchUp_.allowedBytes();
+    const size_t allowedBytes = std::max(catchUp_.allowedBytes(), overdueBytes());
     if (allowedBytes == 0) {
       co_await timer_.afterDelay(kSlowedWritersPause);
       continue;

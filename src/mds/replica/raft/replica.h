@@ -115,6 +115,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
     Command command;
     std::string bytes;
     kj::Own<kj::PromiseFulfiller<Outcome>> answer;
+    Consensus::Instant since{};
   };
   struct Batch {
     std::vector<kj::Own<kj::PromiseFulfiller<Outcome>>> answers;
@@ -144,6 +145,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   kj::Promise<void> watchTime();
 
   bool mayPropose() const;
+  size_t overdueBytes() const;  // of the waiting commands that a copy may not delay further
   kj::Promise<void> proposeForever();
   std::vector<Waiting> takeBatch(size_t allowedBytes);
   void refuseWhatGrows(std::vector<Waiting>& batch);
