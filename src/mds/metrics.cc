@@ -27,6 +27,16 @@ void fillChainMetrics(MetricsPage& page, const std::string& mdt, const Statistic
                {{"mdt", mdt}}, statistics.chainTransitions.value());
 }
 
+void fillLogMetrics(MetricsPage& page, const std::string& mdt, const Statistics& statistics) {
+  page.timer("trainfs_mds_log", "Time taken to make log entries durable.", {{"mdt", mdt}},
+             statistics.storage.log);
+  page.timer("trainfs_mds_store", "Time taken to apply log entries to the metadata store.",
+             {{"mdt", mdt}}, statistics.storage.store);
+  page.gauge("trainfs_mds_retained_log_bytes",
+             "Size of the log that is retained for replicas that are behind.", {{"mdt", mdt}},
+             static_cast<double>(statistics.retainedLogBytes.value()));
+}
+
 void fillReaderMetrics(MetricsPage& page, const std::string& mdt, const ReaderStatistics& readers) {
   auto inLane = [&](const char* lane, const Counter& count) {
     page.counter("trainfs_mds_reader_reads_total",
@@ -55,10 +65,7 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
   for (size_t i = 0; changeName(i) != nullptr; ++i)
     page.timer("trainfs_mds_change", "Latency of metadata mutations, until they are durable.",
                {{"mdt", mdt}, {"change", changeName(i)}}, statistics.changes[i]);
-  page.timer("trainfs_mds_log", "Time taken to make log entries durable.", {{"mdt", mdt}},
-             statistics.storage.log);
-  page.timer("trainfs_mds_store", "Time taken to apply log entries to the metadata store.",
-             {{"mdt", mdt}}, statistics.storage.store);
+  fillLogMetrics(page, mdt, statistics);
   auto gauge = [&](const char* name, const char* help, double value) {
     page.gauge(name, help, {{"mdt", mdt}}, value);
   };

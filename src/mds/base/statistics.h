@@ -70,6 +70,7 @@ struct Statistics {
   Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;
   Gauge connectionsLimit;
   Gauge leadingTerm, appliedIndex;  // the term is 0 on a follower
+  Gauge retainedLogBytes;
   Gauge queuedMessages;  // received, and waiting for their turn
   Counter connectionsRefused;
   Gauge handshakesPending, connectionsWithoutKey;

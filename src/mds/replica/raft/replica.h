@@ -108,6 +108,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   // answer, or is asked already.
   bool handOver(ReplicaId to);
 
+  uint64_t retainedLogBytes() const { return storage_.retention(0).bytes; }
   uint64_t entries() const { return entries_; }  // proposed, for tests and metrics
 
  private:

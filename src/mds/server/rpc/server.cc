@@ -232,6 +232,7 @@ void Server::publish() {
   }
   figures.leadingTerm.set(endpoint_->leadingTerm());
   figures.appliedIndex.set(endpoint_->replica.appliedIndex());
+  figures.retainedLogBytes.set(endpoint_->replica.retainedLogBytes());
   figures.sessions.set(sessions);
   figures.executing.set(executing);
   figures.locks.set(locks);
