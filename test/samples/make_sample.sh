@@ -1,9 +1,10 @@
 #!/bin/bash
 # make_sample.sh NAME clean|crashed [upgraded]: writes test/samples/NAME.tar.gz with the programs in TRAINFS_BUILD
-# (default: build/). `upgraded` formats at level 0 and runs `tfs upgrade` last, so that the log ends with it. Needs root.
+# (default: build/). `upgraded` formats at level 0 and runs `tfs upgrade` last, so that the log ends with its work. Needs root.
 #
 # A sample is a minicluster directory with two MDTs and two OSTs, and `tree`, the output of list_tree.py.
 # Unless it is `upgraded`, it has write-behind and keys. They and their authority belong to the sample alone, and protect nothing.
+# Name an `upgraded` one levelN-upgraded-ENDING. From level 12 on, only those have the commands that count the totals.
 # Never replace a sample: it stands for the targets that users have. Add new ones for each feature level.
 ROOT=$(realpath "$(dirname "$0")/../..")
 export WORK=${WORK:-$(mktemp -d -p /var/tmp)} ROOT
@@ -11,6 +12,10 @@ export WORK=${WORK:-$(mktemp -d -p /var/tmp)} ROOT
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
+# shellcheck source=test/lib/harness/replication.sh
+. "$ROOT/test/lib/harness/replication.sh"
+# shellcheck source=test/lib/harness/library.sh
+. "$ROOT/test/lib/harness/library.sh"
 sample=$ROOT/test/samples/${1:?NAME}.tar.gz ending=${2:?clean or crashed} upgraded=${3:-}
 [ ! -e "$sample" ] || fail "$sample exists"
 in_own_network "$(realpath "$0")" "$@"
@@ -62,7 +67,7 @@ mdt1_has_replacement() { grep -q "OST0001 is up" <(sed -n '/is taking over/,$p' 
 
 # Leaves a chain table, the marks of replicas, and replication settings in the cluster configuration.
 replicate() {
-  "$tfs" set_param copies=1 copies-share-nodes=1 "$mnt"
+  "$tfs" set_param copies=1 copies-share-nodes=1 chains-per-ost=1 "$mnt"
   "$tfs" ost maintenance 0 on "$mnt"
   for directory in first second; do
     "$tfs" setstripe --copies 2 -c 2 -S 64K "$mnt/tree/$directory/replicated"
@@ -70,7 +75,7 @@ replicate() {
   done
 }
 
-# Leaves a split layout, a moved file, tiers, a rule and a heat record.
+# Leaves a split layout, a moved file, tiers and a rule. The heat and the atime of `read_at_random` are in the tiered tables.
 relocate() {
   local number=0
   "$tfs" set_param qos-threshold-rr=100 "$mnt" # Otherwise the small OST 0 hardly ever gets a file.
@@ -85,7 +90,14 @@ relocate() {
   printf '[tiers]\nhot = "flash"\n[[rule]]\nname = "*.txt"\ntier = "hot"\n' >"$WORK/tiers.toml"
   "$tfs" tier load "$WORK/tiers.toml" "$mnt"
   cat "$mnt/tree/first/wide" >/dev/null
+  truncate -s 1G "$mnt/read_at_random"
+  touch -d 2001-02-03 "$mnt/read_at_random"
+  until_true 60 has_random_reads
   sleep 25 # The client reports heat within 10 s, and the MDS logs it after 10 s more.
+}
+has_random_reads() {
+  dd if="$mnt/read_at_random" of=/dev/null bs=4K skip=$((RANDOM * 7 + 9999)) count=1 iflag=direct status=none
+  grep -Eq '^random_share=(1|0\.[1-9])' <(getfattr --absolute-names --only-values -n trainfs.heat "$mnt/read_at_random")
 }
 is_extended() {
   text 70000 >>"$mnt/tree/first/extended"
@@ -111,8 +123,55 @@ share() {
   "$tfs" snapshot create "$mnt/tree/second" kept
 }
 
-# Leaves TreeOps that make and delete snapshots in the log of MDT0, after its last checkpoint.
+# Leaves a resync cursor on both OSTs, and on OST 0 an owed mark with an epoch behind it. A crashed sample cannot use
+# them, because its OSTs get new verifiers.
+interrupt_resync() {
+  local files=("$mnt"/resyncing/{000..299}) file
+  "$tfs" mkdir -i 0 "$mnt/resyncing"
+  "$tfs" setstripe --copies 2 -c 1 -i 0 "$mnt/resyncing"
+  for file in "${files[@]}"; do echo old >"$file"; done
+  sync "${files[@]}"
+  minicluster stop ost1
+  text 32768 >"$WORK/new"
+  for file in "${files[@]}"; do cat "$WORK/new" >"$file"; done
+  sync "${files[@]}"
+  await_settled
+  "$tfs" set_param rebuild-rate=1 "$mnt"
+  minicluster start ost1
+  until_true 60 has_cursors
+  minicluster stop ost1
+  echo "behind the cursor" | dd of="${files[0]}" conv=notrunc,fsync status=none
+  await_settled
+  "$tfs" set_param rebuild-rate=200 "$mnt"
+}
+has_cursors() {
+  [ "$(metric ost0 trainfs_ost_resync_objects_total)" -ge 100 ] || return
+  python3 - "$cluster"/ost[01]/index/data.mdb <<'PYTHON'
+import pathlib, re, sys
+sys.exit(not all(re.search(rb"(?s)\xff\xff....r\x01", pathlib.Path(path).read_bytes()) for path in sys.argv[1:]))
+PYTHON
+}
+
+# Leaves a session record of version 5 with one open file. The process must outlive the MDS, or its session ends.
+start_idle_session() {
+  local key
+  key=$(make_key idler)
+  TRAINFS_KEY=$key /usr/bin/python3 -c '
+import sys, time, trainfs
+volume = trainfs.Volume([sys.argv[1]], "trainfs").mount()
+file = volume.fopen("read_at_random")
+time.sleep(240)' "$(mds_address)" &
+  idler=$!
+  until_true 60 has_idle_session
+}
+has_idle_session() { grep -Eq '"idle": ?true' <("$tfs" clients --json "$mnt"); }
+
+# Leaves TreeOps that make and delete snapshots in the log of MDT0, after its last checkpoint. The totals of one more
+# directory go from MDT0 to MDT1 and back meanwhile, so MDT0 also logs the commands that pass, acknowledge and receive them.
 log_tree_steps() {
+  "$tfs" mkdir -i 0 "$mnt/counted"
+  "$tfs" mkdir -i 1 "$mnt/counted/remote"
+  "$tfs" mkdir -i 0 "$mnt/counted/remote/back"
   "$tfs" mkdir -i 0 "$mnt/paged"
   "$tfs" mkdir -i 0 "$mnt/paged/below"
   "$tfs" mkdir -i 0 "$mnt/paged/below/empty"
@@ -123,8 +182,10 @@ log_tree_steps() {
   cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
   until_true 60 provokes_checkpoint # The next one is then five seconds away.
   cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
+  "$tfs" mkdir -i 0 "$mnt/counted/remote/back/new"
   for name in deleted last; do "$tfs" snapshot create "$mnt/paged" $name; done
   "$tfs" snapshot delete "$mnt/paged" deleted
+  until_true 60 totals_match counted '"directories": ?4\b'
 }
 # Leaves a batch with each kind of change of write-behind in the log of MDT0. It takes the hold of `held`.
 log_queued_tree() {
@@ -143,14 +204,13 @@ if requests(top, "create") != creates:
     sys.exit("the tree was not queued; run this script again")
 PYTHON
 }
-has_settled_totals() { "$tfs" du --json "$mnt/tree" | grep -Eq '"settled": ?true'; }
 has_same_checkpoint() { cmp -s "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"; }
 provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
 
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m small "$cluster/ost0"
 trap 'minicluster down' EXIT
-if [ -n "$upgraded" ]; then up_options=(--feature-level 0); else up_options=(--auth --write-behind); fi
+if [ -n "$upgraded" ]; then up_options=(--feature-level 0); else up_options=(--auth --write-behind --metrics); fi
 minicluster up --mdts 2 --osts 2 --mount "$mnt" -o async_dirops "${up_options[@]}" >/dev/null
 until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 "$tfs" changelog_register -u indexer "$mnt" >/dev/null
@@ -165,9 +225,10 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 [ -n "$upgraded" ] || share
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
-# Reading the files has filled the table of access times.
-[ -n "$upgraded" ] || until_true 60 has_settled_totals
+[ -n "$upgraded" ] || until_true 60 totals_match tree '"settled": ?true'
+[ -n "$upgraded" ] || [ "$ending" = crashed ] || interrupt_resync
 if [ "$ending" = crashed ]; then
+  [ -n "$upgraded" ] || start_idle_session
   [ -n "$upgraded" ] || log_tree_steps
   # The client dies with a file that it is writing and one that it has unlinked.
   exec 8>"$mnt/being_written" 9>"$mnt/unlinked"
@@ -186,9 +247,11 @@ if [ "$ending" = crashed ]; then
   fi
 fi
 [ -z "$upgraded" ] || "$tfs" upgrade "$mnt"
+[ -z "$upgraded" ] || until_true 60 totals_match tree .
 if [ "$ending" = crashed ]; then
   for name in mds0 mdt1 ost0 ost1 client0; do minicluster kill "$name"; done
   exec 8>&- 9>&-
+  [ -n "$upgraded" ] || kill -KILL "$idler"
   [ -n "$upgraded" ] || has_same_checkpoint || fail "a checkpoint came before the crash; run this script again"
 fi
 minicluster down

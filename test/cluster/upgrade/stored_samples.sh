@@ -7,6 +7,8 @@
 cluster_without all # Each sample has its own shape.
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
+# shellcheck source=test/lib/harness/replication.sh
+. "$ROOT/test/lib/harness/replication.sh"
 
 if [ $# = 0 ]; then
   unshare --net true || skip "this machine does not allow network namespaces"
@@ -42,8 +44,33 @@ tar -C "$cluster" --numeric-owner -xpzf "$1"
 name=${1##*/}
 level=0
 [[ ! $name =~ ^level([0-9]+)- ]] || level=${BASH_REMATCH[1]}
+filled_at=$level # The level whose features the sample uses.
+[[ $name != *-upgraded-* ]] || filled_at=0
 
-has_totals() { "$tfs" du --json "$mnt/tree" | grep -Eq '"source": ?"totals"'; } # tfs fsck checks their values.
+has_tiered_tables() {
+  local file=$mnt/read_at_random seconds
+  seconds=$(($(stat -c '%X - %Z' "$file")))
+  ((seconds >= 0 && seconds < 120)) || fail "$name: the access time is lost"
+  grep -Eq '^random_share=(1|0\.[1-9])' <(getfattr --absolute-names --only-values -n trainfs.heat "$file") ||
+    fail "$name: the heat is lost"
+}
+
+has_idle_session() {
+  "$tfs" clients --json "$mnt" |
+    python3 -c 'import json, sys; sys.exit([each["open_files"] for each in json.load(sys.stdin) if each["idle"]] != [1])' ||
+    fail "$name: the idle session or its open file is lost"
+}
+
+chains_are_healthy() { grep -Eq '"chains": ?\[\]' <("$tfs" chain list --json "$mnt"); }
+continues_resync() {
+  local file
+  until_true 60 chains_are_healthy
+  (($(metric ost0 trainfs_ost_resyncs_continued_total) > 0)) || fail "$name: the resync has started over"
+  for file in "$mnt"/resyncing/{000,001,299}; do
+    cmp "$(replicas_of "$file" ost0)" "$(replicas_of "$file" ost1)" || fail "$name: the replicas of $file differ"
+  done
+}
+
 has_its_contents() {
   python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >found
   diff "$cluster/tree" found || fail "$name: the tree differs"
@@ -51,19 +78,23 @@ has_its_contents() {
   grep -qw 777 <("$tfs" quota -u 1234 "$mnt") || fail "$name: the quota is lost"
   "$tfs" changelog "$mnt" >/dev/null # It can be empty: the MDS deregisters a user that has been idle for 30 days.
   [[ $name != *-crashed.* ]] || expect synced cat "$mnt/being_written"
-  [ "$level" -lt 7 ] || expect "" "$tfs" snapshot diff "$mnt/tree/second" kept
-  if [ "$level" -ge 9 ] && [[ $name == *-crashed.* ]]; then
+  [ "$filled_at" -lt 7 ] || expect "" "$tfs" snapshot diff "$mnt/tree/second" kept
+  if [ "$filled_at" -ge 9 ] && [[ $name == *-crashed.* ]]; then
     expect last ls -A "$mnt/paged/.snapshots"
     expect "" "$tfs" snapshot diff "$mnt/paged" last
     expect linked cat "$mnt/paged/.snapshots/last/below/link"
   fi
-  if [ "$level" -ge 11 ] && [[ $name == *-crashed.* ]]; then
+  if [ "$filled_at" -ge 11 ] && [[ $name == *-crashed.* ]]; then
     expect link ls -A "$mnt/held/queued"
     expect target readlink "$mnt/held/queued/link"
     expect 751 stat -c %a "$mnt/held/queued"
   fi
-  [ "$level" -lt 12 ] || until_true 60 has_totals
-  expect "write-behind=$((level >= 11))" "$tfs" get_param write-behind "$mnt"
+  [ "$level" -lt 12 ] || until_true 60 totals_match tree . # tfs fsck checks their values.
+  if [ "$filled_at" -ge 12 ]; then
+    has_tiered_tables
+    [[ $name != *-crashed.* ]] || until_true 60 totals_match counted '"directories": ?4\b'
+  fi
+  expect "write-behind=$((filled_at >= 11))" "$tfs" get_param write-behind "$mnt"
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
 
@@ -82,6 +113,9 @@ keys_keep_their_rights() {
 start_cluster 2
 until_true 60 all_servers_up
 until_true 60 levels_are "$level/$level $level/$level"
+if [ "$filled_at" -ge 12 ]; then
+  if [[ $name == *-crashed.* ]]; then has_idle_session; else continues_resync; fi
+fi
 # Mutations on both MDTs evict the dead client.
 mkdir "$mnt/new"
 chmod 755 "$mnt/tree" &

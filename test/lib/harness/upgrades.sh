@@ -30,6 +30,12 @@ levels_are() {
     [ "$found" = "$1" ]
 }
 
+# totals_match DIRECTORY PATTERN: `tfs du` answers from the totals of that directory of $mnt, and its JSON matches.
+totals_match() {
+  local found
+  found=$("$tfs" du -s --json "$mnt/$1") && grep -Eq '"source": ?"totals"' <<<"$found" && grep -Eq "$2" <<<"$found"
+}
+
 # fails_with TEXT COMMAND...: the command fails, and its output contains the text.
 fails_with() {
   local said
