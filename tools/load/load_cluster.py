@@ -58,6 +58,7 @@ class Process:
         self.command = command
         self.log = log
         self.peak_bytes = 0
+        self.peak_anonymous_bytes = 0  # the highest sample; the kernel keeps no peak of it
         self.address = ""
         self.elections = 0
         self.evictions = 0
@@ -114,13 +115,16 @@ class Process:
         return os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
 
     def reset_peak(self) -> None:
-        self.peak_bytes = 0
+        self.peak_bytes = self.peak_anonymous_bytes = 0
         with contextlib.suppress(OSError):  # The peak then covers the earlier scenarios too.
             Path(f"/proc/{self.pid}/clear_refs").write_text("5")
 
     def sample_peak(self) -> None:
-        if found := re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{self.pid}/status").read_text()):
+        status = Path(f"/proc/{self.pid}/status").read_text()
+        if found := re.search(r"VmHWM:\s*(\d+) kB", status):
             self.peak_bytes = max(self.peak_bytes, int(found[1]) * 1024)
+        if found := re.search(r"RssAnon:\s*(\d+) kB", status):
+            self.peak_anonymous_bytes = max(self.peak_anonymous_bytes, int(found[1]) * 1024)
 
     def scan_log(self) -> None:
         """Follows the role of an MDS and its evictions."""

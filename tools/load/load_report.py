@@ -78,6 +78,7 @@ def median_run(runs: Sequence[Run]) -> Run:
             "leader_cpu_seconds_min": ordered[0].values["leader_cpu_seconds"],
             "leader_cpu_seconds_max": ordered[-1].values["leader_cpu_seconds"],
             "mds_peak_bytes": max(result.values["mds_peak_bytes"] for result in results),
+            "mds_anonymous_bytes": max(result.values["mds_anonymous_bytes"] for result in results),
         }
         chosen.append(Result(median.scenario, median.values | extremes, median.messages))
     return Run(runs[0].plan, chosen)
@@ -142,8 +143,9 @@ def missed_targets(small: Run, large: Run) -> list[str]:
     for result in large.results:
         values = result.values
         cpu = values.get("leader_cpu_seconds", 0)
-        # The pages of the store are a cache, which the kernel can take back.
-        memory = values.get("mds_peak_bytes", 0) - values.get("mds_store_bytes", 0)
+        # The pages of the store are a cache, which the kernel can take back. Not all of them need be resident.
+        besides_store = values.get("mds_peak_bytes", 0) - values.get("mds_store_bytes", 0)
+        memory = max(besides_store, values.get("mds_anonymous_bytes", 0))
         if result.scenario == "checkpoint" and not large.plan.shape and cpu >= CHECKPOINT_CPU_SECONDS_MAX:
             missed.append(f"checkpoint: {cpu:.2f} s of MDS CPU; the limit is {CHECKPOINT_CPU_SECONDS_MAX} s")
         if memory >= MDS_BYTES_MAX:

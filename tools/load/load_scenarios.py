@@ -179,6 +179,7 @@ class Runner:
             "follower_cpu_seconds": max((cpu[replica] for replica in followers), default=0),
             "leader_written_bytes": sum(max(0, each.written_bytes() - written_before[each]) for each in leaders),
             "mds_peak_bytes": max(replica.peak_bytes for replica in cluster.replicas),
+            "mds_anonymous_bytes": max(replica.peak_anonymous_bytes for replica in cluster.replicas),
             "mds_store_bytes": cluster.store_bytes(),
             "manager_cpu_seconds": cpu[cluster.manager] if cluster.manager else 0,
             "oss_cpu_seconds": cpu[cluster.oss] if cluster.oss else 0,

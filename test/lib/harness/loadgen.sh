@@ -33,7 +33,7 @@ scales_linearly() {
 
 # has_deployed_shape EPOCH_FILES: the same run had keys, activity reports and a manager, and measured the epoch.
 has_deployed_shape() {
-  results_show mount "handshakes >= clients"
+  results_show mount "handshakes >= clients and 0 < mds_anonymous_bytes"
   results_show dataset "activity_reports >= clients"
   results_show failover "handshakes >= clients and registrations > 0 and manager_cpu_seconds > 0"
   results_show client-restart "samples == clients and handshakes >= clients"
