@@ -6,8 +6,8 @@
 For each size it makes a cluster in DIR with three MDSs, three copies and keys, loads empty files offline, measures the
 steps, and removes the cluster. It needs root, restic, fincore, and `ninja -C BUILD test/long/fill-mdt`.
 
-  start       from the start of all MDSs until one leads
-  failover    from the death of the leader until a mkdir has succeeded
+  start       from the start of all MDSs, after a clean stop, until one leads
+  failover    from the death of the leader until a mkdir and an rmdir have succeeded
   lookup      stat of a file that the client has not seen
   create      of an empty file
   health, du  these commands of tfs; du once the totals are settled
@@ -339,6 +339,8 @@ def main():
     args = parser.parse_args()
     if unknown := set(args.steps) - set(STEPS):
         parser.error(f"unknown steps: {', '.join(sorted(unknown))}")
+    if args.files[-1] <= args.files[0] and not args.any_speed:
+        parser.error("--files must end with a larger size than it begins with, or use --any-speed")
     programs = ["fincore", *([] if args.through_mount else [LOADER])]
     if "checkpoint" in args.steps or ("cold" in args.steps and args.cold_scan == "checkpoint"):
         programs.append("restic")
