@@ -10,6 +10,7 @@ MIB = 1 << 20
 CHECKPOINT_CPU_SECONDS_MAX = 4
 CPU_RATIO_MAX = 15
 MDS_BYTES_MAX = 2048 * MIB
+WRITTEN_BYTES_PER_FILE_MAX = 1000
 SENT_BYTES_PER_FILE_MAX = 2000
 IDLE_SESSIONS_CORE_SHARE_MAX = 0.02
 WITH_ELECTION = ("failover", "server-start")
@@ -152,6 +153,8 @@ def missed_targets(small: Run, large: Run) -> list[str]:
             missed.append(f"{result.scenario}: the MDS used {memory // MIB} MiB; the limit is {MDS_BYTES_MAX // MIB}")
         if (sent := values.get("sent_bytes_per_file", 0)) >= SENT_BYTES_PER_FILE_MAX:
             missed.append(f"epoch: the MDS sent {sent:.0f} bytes per file; the limit is {SENT_BYTES_PER_FILE_MAX}")
+        if (written := values.get("written_bytes_per_file", 0)) >= WRITTEN_BYTES_PER_FILE_MAX:
+            missed.append(f"epoch: the MDS wrote {written:.0f} bytes a file; the limit is {WRITTEN_BYTES_PER_FILE_MAX}")
         if (share := values.get("sessions_core_share", 0)) >= IDLE_SESSIONS_CORE_SHARE_MAX:
             missed.append(f"library-idle: {share:.2%} of a core; the limit is {IDLE_SESSIONS_CORE_SHARE_MAX:.0%}")
     return missed

@@ -102,9 +102,9 @@ def make_parser() -> argparse.ArgumentParser:
         "--check",
         action="store_true",
         help="run 400 and 4,000 clients with 1,000 OSTs. With 4,000, require that the leader\n"
-        "spends at most 15 times the CPU on each scenario, sends under 2 kB per file of\n"
-        "the epoch, and spends under 2%% of a core on idle library sessions, and that\n"
-        "every MDS stays under 2 GiB besides its store. With --without all, the\n"
+        "spends at most 15 times the CPU on each scenario, sends under 2 kB and writes under 1 kB\n"
+        "per file of the epoch, and spends under 2%% of a core on idle library sessions,\n"
+        "and that every MDS stays under 2 GiB besides its store. With --without all, the\n"
         "checkpoint must also take under 4 s of CPU",
     )
     return parser

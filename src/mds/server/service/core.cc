@@ -90,13 +90,14 @@ Core::Core(const Parts& parts, ServerOptions options)
       activity(std::make_unique<ActivityState>(
           leader.timer.now(), systemRandom(),
           [this](uint64_t session) { return clients.sessions.find({session}) != nullptr; })),
+      accessReports(leader.log, [this] { return mutations.choices.now(); }, leader.timer),
       operations(
           {leader.store,       leader.log,         mutations.choices,    osts,
            mutations.commands, clients.sessions,   clients.leases,       mutations.names,
            upkeep.glimpse,     upkeep.truncations, upkeep.recovery,      upkeep.reaper,
            cluster.mdts,       crossMdt.promised,  crossMdt.coordinator, crossMdt.participant,
            leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks,
-           leader.readers}),
+           leader.readers,     accessReports}),
       trees(std::make_unique<TreeService>(policyParts(), leader.log, mutations.names,
                                           crossMdt.promised,
                                           [this] { operations.notePathChange(); })),

@@ -28,6 +28,7 @@
 #include "mds/coordination/sessions/session_table.h"
 #include "mds/coordination/sizes/glimpse.h"
 #include "mds/coordination/sizes/size_recovery.h"
+#include "mds/server/service/access_reports.h"
 #include "mds/server/service/leadership.h"
 #include "mds/server/service/level_service.h"
 #include "mds/server/service/operations.h"
@@ -132,6 +133,7 @@ class Core final {
   const std::unique_ptr<GrantEraService> grantEras;
   const std::unique_ptr<KeyService> keys;
   const std::unique_ptr<ActivityState> activity;
+  AccessReports accessReports;
   Operations operations;
   const std::unique_ptr<TreeService> trees;
   const std::unique_ptr<TotalsService> totals;

@@ -11,6 +11,7 @@
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/replica/net/session_access.h"
+#include "mds/server/service/access_reports.h"
 #include "mds/server/service/certain_error.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
@@ -348,8 +349,9 @@ std::optional<kj::Promise<int>> Operations::clearSetGroupId(const ChangeRequest&
 
 int Operations::submit(const Session& session, ChangeRequest& request, Submitted& submitted) {
   cutWhatOthersWrote(session, request.op);
-  if (auto* accessed = std::get_if<AccessedOp>(&request.op))
-    limitAccessTimes(*accessed, parts_.choices.now());
+  auto* accessed = std::get_if<AccessedOp>(&request.op);
+  const bool reportsAccess = accessed != nullptr;
+  if (reportsAccess) limitAccessTimes(*accessed, parts_.choices.now());
   if (auto* report = std::get_if<ReportOp>(&request.op)) {
     if (namesFormerObjects(*report, parts_)) report->exists.clear();
     parts_.recovery.noteReport(*report);
@@ -386,7 +388,8 @@ int Operations::submit(const Session& session, ChangeRequest& request, Submitted
   auto change = joint  ? parts_.coordinator.run({std::move(command), request.mdt,
                                                  std::move(request.keepOpen), request.meant})
                 : cuts ? parts_.truncations.run(std::move(command))
-                       : parts_.log.append(std::move(command));
+                : reportsAccess ? parts_.accessReports.append(std::move(command))
+                                : parts_.log.append(std::move(command));
   if (submitted.report) change = change.attach(parts_.leases.noteReportInLog(session));
   if (ownerChange) change = change.attach(std::move(ownerChange));
   submitted.outcome = kj::mv(change);

@@ -31,6 +31,7 @@
 
 namespace trainfs::mds {
 
+class AccessReports;
 class ChangeCheck;
 class TierService;
 class WritePauses;
@@ -117,6 +118,7 @@ class Operations {
     TierService& tiers;
     LockService& locks;
     Readers& readers;
+    AccessReports& accessReports;
   };
   explicit Operations(const Parts& parts) : parts_(parts) {}
 
