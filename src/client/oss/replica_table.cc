@@ -29,12 +29,12 @@ constexpr uint8_t memberBit(uint32_t position) {
   return static_cast<uint8_t>(1u << position);
 }
 
-// The port rotates with the turn too. Skipping a member whenever both rotations start over makes
-// consecutive turns reach every pair of member and port.
+// The port rotates with the turn too. If the two counts have a common factor, a member is skipped
+// whenever both rotations start over. Any `count * ports` consecutive turns thus reach every pair.
 uint8_t memberInTurn(uint64_t turn, uint8_t members, uint32_t ports) {
   const uint32_t count = std::popcount(members);
-  for (uint64_t left = (turn + (turn / std::lcm(count, ports))) % count; left > 0; --left)
-    members &= members - 1;
+  const uint64_t skipped = turn / std::lcm(count, ports) % std::gcd(count, ports);
+  for (uint64_t left = (turn + skipped) % count; left > 0; --left) members &= members - 1;
   return static_cast<uint8_t>(std::countr_zero(members));
 }
 
