@@ -25,7 +25,7 @@ agrees() {
   sizes=$(find "$1" ! -type d -printf '%i %s\n' | sort -u | awk '{ n++; sum += $2 } END { print n + 0, sum + 0 }')
   expect "$sizes" fields "files apparent_bytes" "$tfs" du "$1"
   wanted=$(du -s "$1")
-  expect "$wanted" du_without_link_warning "$1"
+  expect_soon "$wanted" du_without_link_warning "$1" # It warns if the MDTs take over a second to agree.
   walked=$(fields "$counts" "$tfs" du --walk -d 9 "$1")
   expect "$walked" fields "$counts" "$tfs" du -d 9 "$1"
 }
