@@ -45,7 +45,9 @@ class SessionRpc final : public rpc::Session::Server {
         activity_(*core->activity),
         session_(std::move(session)),
         attachment_(attachment) {}
-  ~SessionRpc() { service_.detached(*session_, attachment_); }
+  ~SessionRpc() {
+    if (!leader_->isStopped()) service_.detached(*session_, attachment_);
+  }
 
   // Every call runs under Leadership::guard(), unless it returns finished(). Cap'n Proto forks the
   // promise of every call that may not be cancelled. A finished one may be.

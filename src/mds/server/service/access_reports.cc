@@ -42,8 +42,10 @@ void AccessReports::openBatch() {
     windowEnd_ = timer_.now() + kAccessReportsWindow;
     return log_.append({.session = kMdsItself, .now = now_(), .op = std::move(batch->op)});
   };
-  outcome_ =
-      timer_.atTime(*windowEnd_).exclusiveJoin(kj::mv(full.promise)).then(appendBatch).fork();
+  outcome_ = timer_.atTime(*windowEnd_)
+                 .exclusiveJoin(kj::mv(full.promise))
+                 .then(kj::mv(appendBatch))
+                 .fork();
 }
 
 }  // namespace trainfs::mds
