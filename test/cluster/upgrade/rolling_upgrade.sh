@@ -87,7 +87,7 @@ until_true 60 levels_are "12/12 12/12 12/12"
 all_goes_on
 
 echo "-- old programs are refused"
-fails_with "it speaks version 15 of the protocol, not 4" old minicluster start client0
+fails_with "it speaks version 16 of the protocol, not 4" old minicluster start client0
 fails_with "another version of the protocol" "$old_build/tools/tfs/tfs" mds status "$source"
 minicluster kill mdt1 # Its last checkpoint may be older than the floor.
 fails_with "newer" timeout 60 "$old_build/src/mds/trainfs-mds" --listen=127.0.0.1:0 "$cluster/mdt1"
