@@ -11,7 +11,7 @@
 #include "protocol/hello.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/host_port.h"
-#include "trainfs/protocol/clock_skew.h"
+#include "trainfs/base/clock_skew.h"
 #include "trainfs/protocol/connect.h"
 #include "trainfs/protocol/reserved_port.h"
 

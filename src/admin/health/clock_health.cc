@@ -10,7 +10,7 @@
 #include "admin/cluster/call_leader.h"
 #include "admin/cluster/key_choice.h"
 #include "process/host_counters.h"
-#include "trainfs/protocol/clock_skew.h"
+#include "trainfs/base/clock_skew.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -12,8 +12,8 @@
 #include "client/mds/mds_question.h"
 #include "process/host_counters.h"
 #include "striping/layout.h"
+#include "trainfs/base/clock_skew.h"
 #include "trainfs/base/jitter.h"
-#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::client {
 namespace {

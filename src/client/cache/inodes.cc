@@ -8,7 +8,7 @@
 
 #include "striping/layout.h"
 #include "striping/size_rule.h"
-#include "trainfs/protocol/clock_skew.h"
+#include "trainfs/base/clock_skew.h"
 
 namespace trainfs::client {
 

@@ -12,9 +12,9 @@
 
 #include "client/dirops/async_dirops.h"
 #include "client/ops/local_rights.h"
+#include "trainfs/base/clock_skew.h"
 #include "trainfs/protocol/absent_xattrs.h"
 #include "trainfs/protocol/acl_names.h"
-#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::client::ops {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "trainfs/protocol/clock_skew.h"
+#include "trainfs/base/clock_skew.h"
 
 namespace trainfs::mds {
 namespace {

@@ -122,7 +122,7 @@ def main():
     print("-- mounts", flush=True)
     await_spread(read_by_mount, MOUNTS, FIRST_OBJECT_BYTES, COPIES * WORKERS)
     with contextlib.ExitStack() as stack:
-        # A process sends only a few large requests, on one or two ports. The load is even over a full rotation of sessions.
+        # A process sends only a few large requests. The load is even over a full rotation of sessions.
         volumes = [stack.enter_context(connect()) for _ in range(COPIES * WORKERS)]
         print("-- the library", flush=True)
         await_spread(read_by_library, volumes, FIRST_OBJECT_BYTES, COPIES * WORKERS)

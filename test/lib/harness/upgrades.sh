@@ -1,6 +1,6 @@
 # What the upgrade tests share. Sourced after test/cluster/lib.sh.
 # shellcheck source=test/cluster/lib.sh
-: "${tfs:?}" "${build:?}" "${cluster:?}"
+: "${tfs:?}" "${build:?}" "${cluster:?}" "${mnt:?}"
 
 # need_release COMMIT: sets $old_build to the programs of that release. Also name it in the script's line "Release".
 need_release() { old_build=$("$ROOT/tools/dev/build_release" "$1") || exit; }

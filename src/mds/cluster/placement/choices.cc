@@ -9,7 +9,7 @@
 #include "mds/state/namespace/inode_numbers.h"
 #include "striping/copies.h"
 #include "trainfs/base/logging.h"
-#include "trainfs/protocol/clock_skew.h"
+#include "trainfs/base/clock_skew.h"
 
 namespace trainfs::mds {
 

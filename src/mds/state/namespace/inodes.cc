@@ -6,13 +6,13 @@
 #include <algorithm>
 
 #include "mds/state/accounting/quota.h"
-#include "mds/state/namespace/access_time_table.h"
+#include "mds/state/namespace/tables/access_time_table.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
-#include "mds/state/namespace/tiered_table.h"
+#include "mds/state/namespace/tables/tiered_table.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
-#include "trainfs/protocol/clock_skew.h"
+#include "trainfs/base/clock_skew.h"
 
 namespace trainfs::mds {
 namespace {

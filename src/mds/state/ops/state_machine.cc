@@ -13,7 +13,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/op_run.h"
 #include "trainfs/base/codec.h"
-#include "trainfs/protocol/clock_skew.h"
+#include "trainfs/base/clock_skew.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,4 +1,4 @@
-#include "mds/state/namespace/stored_heat.h"
+#include "mds/state/namespace/tables/stored_heat.h"
 
 #include "mds/state/model/keys.h"
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "mds/state/namespace/tiered_table.h"
+#include "mds/state/namespace/tables/tiered_table.h"
 #include "mds/state/store/store.h"
 #include "trainfs/types.h"
 

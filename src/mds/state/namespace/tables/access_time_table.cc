@@ -1,4 +1,4 @@
-#include "mds/state/namespace/access_time_table.h"
+#include "mds/state/namespace/tables/access_time_table.h"
 
 #include <sys/stat.h>
 

@@ -1,4 +1,4 @@
-#include "mds/state/namespace/tiered_table.h"
+#include "mds/state/namespace/tables/tiered_table.h"
 
 #include <algorithm>
 #include <cstdint>

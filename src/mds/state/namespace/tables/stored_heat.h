@@ -5,7 +5,7 @@
 
 #include <optional>
 
-#include "mds/state/namespace/tiered_table.h"
+#include "mds/state/namespace/tables/tiered_table.h"
 #include "tiering/heat.h"
 
 namespace trainfs::mds {
