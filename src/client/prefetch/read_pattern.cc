@@ -60,11 +60,10 @@ std::vector<Expected> ReadPattern::note(FileRange range, Reach reach) {
 }
 
 bool ReadPattern::continuesRun(FileRange range) const {
-  return std::ranges::any_of(runs_, [=](const Run& run) {
-    const FileRange read = rangeOf(run.begin, run.end);
-    return run.usedAt != 0 &&
-           (read.endBytes() == range.offsetBytes || read.offsetBytes == range.endBytes());
-  });
+  if (range.offsetBytes > kPatternBytesMax) return false;
+  const Run read{.begin = static_cast<int64_t>(range.offsetBytes),
+                 .end = static_cast<int64_t>(range.endBytes())};
+  return std::ranges::any_of(runs_, [&](const Run& run) { return run.usedAt != 0 && adjoins(run, read); });
 }
 
 bool ReadPattern::dropIdle() {

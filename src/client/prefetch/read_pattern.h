@@ -30,7 +30,7 @@ class ReadPattern {
   // Returns what is worth reading now, and was not before: the more, the longer the pattern has
   // held. It may be beyond the file's end.
   std::vector<Expected> note(FileRange read, Reach reach);
-  // True if the range is next to one that was read recently.
+  // True if note() would add the range to a run, and so may read ahead of it.
   bool continuesRun(FileRange range) const;
   // The end of the file was read first, as for the index of an archive. Runs then skip small gaps.
   bool isEndFirst() const { return endFirst_; }

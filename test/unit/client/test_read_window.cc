@@ -74,6 +74,16 @@ TEST_CASE("an archive is read ahead at once, and across the gaps between its mem
   CHECK(reader.misses == 3);
 }
 
+TEST_CASE("a request that overtakes another continues the run if the end was read first") {
+  const bool endFirst = GENERATE(false, true);
+  CachedReader reader{64 * kMiB};
+  if (endFirst) reader.readIndex();
+  reader.read(0, kMiB);
+  CHECK(reader.pattern.continuesRun({kMiB, kRequestBytes}));
+  CHECK(reader.pattern.continuesRun({kMiB + kRequestBytes, kRequestBytes}) == endFirst);
+  CHECK(!reader.pattern.continuesRun({kMiB + (2 * kRequestBytes), kRequestBytes}));
+}
+
 TEST_CASE("little is read ahead for a reader of a few members of an archive") {
   CachedReader reader{uint64_t{1} << 50};
   reader.readIndex();
