@@ -11,6 +11,7 @@ servers=$((3 * per_rack))
 patience=$((300 + osts))
 [ "$(ulimit -Hn)" -ge 8192 ] || skip "the hard limit on open files is below 8,192"
 
+[ "$osts" -le 384 ] || cluster_without tmpfs # Each OST preallocates 16 MiB.
 start_cluster 3
 source=$(cluster_source)
 all=$((osts + 3))
