@@ -254,6 +254,8 @@ Task<Result<Head::Comparison>> Head::compare(ObjectId object) {
   if (open_.contains(object)) co_return Comparison::kEqual;  // settling compares it
   const PeerRequest request{.op = PeerOp::kDigest, .object = object};
   const auto replies = co_await askFirst(epoch_->serving, request);
+  // The lock does not hold back the changes of a later epoch.
+  if (epoch_->ended) co_return Errno(ESTALE);
   std::map<uint64_t, size_t> votes;
   for (const auto& reply : replies) {
     if (reply.error != 0) co_return Errno(reply.error);
