@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -36,20 +37,29 @@ void failLookup(Request& request, ToldDirectories::Name name, int error) {
 class MoveWait {
  public:
   MoveWait(RequestPtr lookup, MovedDirectories::Move move)
-      : lookup_(std::move(lookup)), move_(move) {}
+      : lookup_(std::move(lookup)), move_(move) {
+    if (!move.isSecondAttempt) return;
+    for (const int thread :
+         lookup_->mount().movedDirectories().otherLookupThreads(lookup_->caller()))
+      suspects_.try_emplace(thread);
+  }
 
   bool isBlocked() {
     if (lookup_->answered() || lookup_->age() > kWaitMax) return false;
     for (const auto& each : lookup_->mount().inFlight().all()) {
       const auto other = each.lock();
-      if (!other || other == lookup_ || !mayHoldLock(*other)) continue;
+      if (!other || other == lookup_) continue;
+      if (!mayHoldLock(*other)) {
+        if (!other->isLookup() && !blocksMove(*other)) suspects_.erase(other->caller());
+        continue;
+      }
       holder_ = other->caller();
       watch_ = {};
       return true;
     }
     if (holder_ == 0 && lookup_->age() < kNewHoldersTime)
       holder_ = lookup_->mount().movedDirectories().renamer().exchange(0);
-    return holder_ != 0 && watch_.isApplying(progressOf(holder_));
+    return (holder_ != 0 && watch_.isApplying(progressOf(holder_))) || hasSuspects();
   }
 
   void whenFree(const std::function<void()>& next) const {
@@ -66,17 +76,36 @@ class MoveWait {
   static constexpr std::chrono::milliseconds kNewHoldersTime{100};
   // A rename looks its names up under its locks. Those lookups look like any others.
   static constexpr std::chrono::milliseconds kLookupsTime{20};
+  static constexpr std::chrono::seconds kSuspectsTime{1};
 
   bool mayHoldLock(const Request& other) const {
     if (other.isLookup()) return move_.mayBeRetry && lookup_->age() < kLookupsTime;
-    return other.receivedAt() < lookup_->receivedAt() + kNewHoldersTime &&
-           other.blocksMoveFrom(lookup_->client().inodes().nodeOf(move_.oldParent));
+    return other.receivedAt() < lookup_->receivedAt() + kNewHoldersTime && blocksMove(other);
+  }
+
+  bool blocksMove(const Request& other) const {
+    return other.blocksMoveFrom(lookup_->client().inodes().nodeOf(move_.oldParent));
+  }
+
+  // Between its lookups and its own request, a rename holds its locks with no request in flight. A
+  // thread is past that once it has run for long enough, or sleeps for another reason.
+  bool hasSuspects() {
+    if (lookup_->age() > kSuspectsTime) return false;
+    for (auto each = suspects_.begin(); each != suspects_.end(); each = suspects_.erase(each)) {
+      auto& [thread, watch] = *each;
+      // The thread can fall asleep or wake up between any two of these.
+      if (waitsForFuseReply(thread) || watch.isApplying(progressOf(thread)) ||
+          waitsForFuseReply(thread) || watch.isApplying(progressOf(thread)))
+        return true;
+    }
+    return false;
   }
 
   RequestPtr lookup_;
   MovedDirectories::Move move_;
   int holder_ = 0;
-  ReplyWatch watch_;  // of the holder
+  ReplyWatch watch_;                    // of the holder
+  std::map<int, ReplyWatch> suspects_;  // threads that may be in a rename
 };
 
 void lookUpName(const RequestPtr& request, InodeId directory, const char* name);
@@ -89,11 +118,12 @@ bool waitsForMove(const RequestPtr& request, const ops::Entry& found) {
     return false;
   auto& moved = request->mount().movedDirectories();
   const MovedDirectories::Entry entry{name.directory, found.inode->id};
-  const auto move = moved.find(entry, request->receivedAt());
+  const auto move = moved.find(entry, request->caller(), request->receivedAt());
   if (!move) return false;
   MoveWait wait(request, *move);
   if (!wait.isBlocked()) {
-    if (!request->answered()) moved.replied(entry, MovedDirectories::Clock::now());
+    if (!request->answered())
+      moved.replied(entry, request->caller(), MovedDirectories::Clock::now());
     return false;
   }
   wait.whenFree([request, name, entry] {
@@ -121,6 +151,7 @@ bool needsSearchPermission(Request& request, InodeId directory, const std::strin
 
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
   auto request = Request::begin(req);
+  request->mount().movedDirectories().noteLookup(request->caller());
   const InodeId directory = inodeOf(req, parent);
   if (!ops::actsAsOtherUser(*request) || !needsSearchPermission(*request, directory, name))
     return lookUpName(request, directory, name);

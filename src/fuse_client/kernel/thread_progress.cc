@@ -55,6 +55,13 @@ ThreadProgress progressOf(int thread) {
   return {stateOfLetter((*status)[label + kLabel.size()]), std::chrono::nanoseconds(nanoseconds)};
 }
 
+bool waitsForFuseReply(int thread) {
+  // The compiler may have inlined that function into its caller.
+  const auto function = startOfProcFile(thread, "wchan");
+  return function && (function->starts_with("request_wait_answer") ||
+                      function->find("fuse_") != std::string::npos);
+}
+
 std::optional<uint64_t> capabilitiesOf(int thread) {
   constexpr std::string_view kField = "CapEff:";
   std::ifstream status("/proc/" + std::to_string(thread) + "/status");

@@ -22,6 +22,8 @@ struct ThreadProgress {
 };
 
 ThreadProgress progressOf(int thread);
+// True if it sleeps until a FUSE request is answered, which this client may not have read yet.
+bool waitsForFuseReply(int thread);
 // The bits of its effective capabilities. Nothing for a thread outside the client's PID namespace.
 std::optional<uint64_t> capabilitiesOf(int thread);
 

@@ -2,12 +2,14 @@
 // a cached entry, because another client has moved the directory. Thread-safe.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <mutex>
 #include <optional>
 #include <unordered_map>
+#include <vector>
 
 #include "trainfs/types.h"
 
@@ -26,13 +28,20 @@ class MovedDirectories {
   struct Move {
     InodeId oldParent;
     bool mayBeRetry = false;
+    bool isSecondAttempt = false;  // the next lookup by the thread that got the first reply
   };
 
   void add(Entry entry);  // no effect on a known directory
   void forget(InodeId directory);
   // The move that a reply to a lookup may cause.
-  std::optional<Move> find(Entry entry, Clock::time_point receivedAt);
-  void replied(Entry entry, Clock::time_point now);
+  std::optional<Move> find(Entry entry, int thread, Clock::time_point receivedAt);
+  void replied(Entry entry, int thread, Clock::time_point now);
+
+  // A rename looks its names up under its locks, so any thread that has just sent a lookup may hold
+  // them. The table has one slot for all threads whose IDs are equal modulo its size.
+  void noteLookup(int thread);
+  // Also removes `thread` from the table, so that two threads never wait for each other.
+  std::vector<int> otherLookupThreads(int thread);
 
   // The thread of the latest cross-directory rename, until it is known to have applied its reply.
   std::atomic<int>& renamer() { return renamer_; }
@@ -41,9 +50,13 @@ class MovedDirectories {
   struct Parents {
     InodeId current, previous;
     Clock::time_point retriesEndAt;
+    int firstThread = 0;
   };
 
+  std::atomic<int>& slotOf(int thread) { return lookupThreads_[thread % lookupThreads_.size()]; }
+
   std::atomic<int> renamer_{0};
+  std::array<std::atomic<int>, 256> lookupThreads_{};
   std::mutex mutex_;
   std::unordered_map<InodeId, Parents> parents_;
 };
