@@ -43,29 +43,35 @@ cat >"$WORK/torn.py" <<'PYTHON'
 import os, sys, multiprocessing as mp
 a, b = sys.argv[1:]
 size, rounds = 65536, 300
-# Before Linux 6.6 the reader uses the page cache, where only a page is read atomically.
-unit = size if tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6) else 4096
-def write(path):
+def write(path, has_written, has_finished, may_close):
     fd = os.open(path, os.O_RDWR | os.O_CREAT)
     for i in range(rounds):
         assert os.pwrite(fd, bytes([i % 251 + 1]) * size, 0) == size
+        has_written.set()
+    has_finished.set()
+    may_close.wait()
     os.close(fd)
+def read_until(event, unit):
+    while True:
+        with open(f"{b}/block", "rb", buffering=0) as file:
+            data = file.read(size)
+        assert len(data) == size, len(data)
+        assert all(len(set(data[at:at + unit])) == 1 for at in range(0, size, unit)), (unit, sorted(set(data)))
+        if event.is_set() or not writer.is_alive():
+            return
 with open(f"{a}/block", "wb") as file:
     file.write(bytes([1]) * size)
-writer = mp.Process(target=write, args=(f"{a}/block",))
+events = has_written, has_finished, may_close = mp.Event(), mp.Event(), mp.Event()
+writer = mp.Process(target=write, args=(f"{a}/block", *events), daemon=True)
 writer.start()
-reads = 0
-while writer.is_alive() or reads == 0:
-    with open(f"{b}/block", "rb", buffering=0) as file:
-        data = file.read(size)
-    assert len(data) == size, len(data)
-    assert all(len(set(data[at:at + unit])) == 1 for at in range(0, size, unit)), sorted(set(data))
-    reads += 1
+# In the page cache only a page is read atomically. A handle uses it if it is opened before the writer's, or before Linux 6.6.
+read_until(has_written, 4096)
+read_until(has_finished, size if tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6) else 4096)
+may_close.set()
 writer.join()
 assert writer.exitcode == 0
 with open(f"{b}/block", "rb") as file:
     assert set(file.read()) == {(rounds - 1) % 251 + 1}
-print(reads, "reads")
 PYTHON
 python3 "$WORK/torn.py" "$a" "$b"
 
