@@ -20,7 +20,7 @@ trainfs_client = executable('trainfs-client',
   'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'kernel/invalidator.cc', 'kernel/listing_lease.cc',
   'kernel/receive_loop.cc',
   'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'move/move_work.cc',
-  'names/moved_directories.cc', 'restart/child_process.cc', 'restart/supervisor.cc',
+  'move/probe_work.cc', 'names/moved_directories.cc', 'restart/child_process.cc', 'restart/supervisor.cc',
   # Last, because in a unity build their names hide read(), write() and open().
   'handlers/fuse_cache.cc', 'handlers/fuse_control.cc', 'handlers/fuse_counting.cc', 'handlers/fuse_create.cc',
   'handlers/fuse_data.cc', 'handlers/fuse_dir.cc', 'handlers/fuse_file.cc', 'handlers/fuse_handle.cc',

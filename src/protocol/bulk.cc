@@ -113,7 +113,8 @@ std::string checkExtent(const BulkHeader& header, const BulkExtent& extent) {
   if (!reply) return checkRequestExtent(header.op, extent);
   const uint32_t grantBits = header.op == BulkOp::kWrite ? ~uint32_t{0} << kSpaceGrantShift : 0;
   const uint32_t readBits = header.op == BulkOp::kRead ? kExtentHot : 0;
-  if (extent.flags & ~(kExtentMustExist | kExtentMissing | grantBits | readBits))
+  const uint32_t statBits = header.op == BulkOp::kStat ? kEvictionBits : 0;
+  if (extent.flags & ~(kExtentMustExist | kExtentMissing | grantBits | readBits | statBits))
     return "unknown flags " + number(extent.flags);
   return "";
 }

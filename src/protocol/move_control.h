@@ -1,6 +1,7 @@
 // The ioctl(2) requests with which `tfs` has a mount work on the data of a file: move it to a new
-// layout, or read one of its replicas. Such a job belongs to an open file description, and the last
-// close cancels it. No request waits for the job. docs/formats/mount.md lists rights and errors.
+// layout, read one of its replicas, or measure its OST. Such a job belongs to an open file
+// description, and the last close cancels it. No request waits for the job. docs/formats/mount.md
+// lists rights and errors.
 #pragma once
 
 #include <sys/ioctl.h>
@@ -38,7 +39,14 @@ enum class MoveJobKind : uint32_t {
   kBlockingMove,  // writers wait for as long as the last step takes
   kDryRun,        // only checks the rights, the layout and the free space
   kReadReplica,   // reads one object from one OST, and returns a checksum of its content
+  // The probes of `tfs bench`. The first three need a file with one stripe and one copy.
+  kProbeRoundTrip,    // returns the median nanoseconds of a request without data
+  kProbeLink,         // reads the first MiB again and again, and returns the nanoseconds
+  kProbeDisk,         // has the OSS read the file without sending it, and returns the nanoseconds
+  kEvictFromServers,  // drops all copies from the OSSs' page caches, and returns the worst Eviction
+  kForgetDirectory,   // drops what the mount has cached of the file's directory and its files
 };
+inline constexpr uint32_t kProbeMillisecondsMax = 60'000;
 
 struct MoveJobRequest {
   MoveJobKind kind = MoveJobKind::kMove;
@@ -48,8 +56,8 @@ struct MoveJobRequest {
   uint64_t rateGroup = 0;
   // kReadReplica.
   uint32_t component = 0, stripe = 0, ost = 0;
-  uint32_t reserved = 0;
-  // The other kinds. See client::MoveRequest.
+  uint32_t milliseconds = 0;  // for which a probe sends requests, at least one; otherwise 0
+  // Moves. See client::MoveRequest.
   PaddedText<256> node, rack;
   PaddedText<15360> layout;  // in text form
 };
@@ -60,6 +68,7 @@ struct MoveJobStatus {
   int32_t error = 0;         // once finished: an errno, or 0
   uint64_t bytes = 0;        // copied or read so far
   uint64_t checksum = 0;     // kReadReplica: the same for replicas with the same size and content
+                             // A probe returns its result here.
   PaddedText<1000> message;  // explains `error`, without the file's name
 };
 static_assert(sizeof(MoveJobStatus) == 1024);

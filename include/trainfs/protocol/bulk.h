@@ -109,6 +109,19 @@ inline constexpr uint32_t kExtentSpaceGranted = 64;
 // object, so they should spread over its copies and over the ports.
 inline constexpr uint32_t kExtentHot = 128;
 
+// In `lane` of a stat request: the OSS is to drop the objects from its page cache. It needs no
+// feature level, because an older OSS ignores that field.
+inline constexpr uint32_t kStatEvicts = 1;
+// In the reply, the flags from this bit on have an Eviction.
+inline constexpr unsigned kEvictionShift = 8;
+inline constexpr uint32_t kEvictionBits = 3 << kEvictionShift;
+enum class Eviction : uint8_t {
+  kNotTried,
+  kDone,       // the next read goes to the device
+  kUncertain,  // pages have stayed, or the local file system has a cache of its own
+  kNoDevice,   // the OST is in memory
+};
+
 // In a reply to kExtentWantsSpace, the flags from this bit on count the grant in units.
 inline constexpr unsigned kSpaceGrantShift = 8;
 inline constexpr uint64_t kSpaceGrantUnitBytes = 4 * kKiB;

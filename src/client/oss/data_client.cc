@@ -145,11 +145,11 @@ class RoutedDataClient final : public DataClient {
   bool timesOutChanges() const override { return router_.isSoft(); }
 
   void stat(std::vector<ObjectRef> objects, StatCompletion done) override {
-    Plan plan(router_, BulkOp::kStat);
-    plan.operation().statDone = std::move(done);
-    plan.operation().figures.resize(objects.size());
-    for (const ObjectRef& object : objects) plan.addObject(object);
-    plan.submit();
+    sendStat(objects, std::move(done), false);
+  }
+
+  void evict(std::vector<ObjectRef> objects, StatCompletion done) override {
+    sendStat(objects, std::move(done), true);
   }
 
   void seek(std::vector<SearchPiece> pieces, Sought sought, SeekCompletion done) override {
@@ -161,6 +161,15 @@ class RoutedDataClient final : public DataClient {
   }
 
  private:
+  void sendStat(const std::vector<ObjectRef>& objects, StatCompletion done, bool evicts) {
+    Plan plan(router_, BulkOp::kStat);
+    plan.operation().statDone = std::move(done);
+    plan.operation().evicts = evicts;
+    plan.operation().figures.resize(objects.size());
+    for (const ObjectRef& object : objects) plan.addObject(object);
+    plan.submit();
+  }
+
   // Takes out what it has read. True: that was all.
   bool readLocally(std::vector<ReadPiece>& pieces) {
     if (!borrowed_ || pieces.empty()) return false;

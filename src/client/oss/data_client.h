@@ -34,6 +34,10 @@
 #include "trainfs/result.h"
 #include "trainfs/types.h"
 
+namespace trainfs {
+enum class Eviction : uint8_t;
+}
+
 namespace trainfs::auth {
 class Keyring;
 }
@@ -103,6 +107,7 @@ struct ClonePiece {
 struct ObjectFigures {
   bool exists = false;
   uint64_t sizeBytes = 0, usedBytes = 0;
+  Eviction eviction = {};  // only from evict()
 };
 
 // An OST that has a copy of a chain's objects.
@@ -205,6 +210,10 @@ class DataClient {
   // True: a write or punch that has failed may still take effect, until the fence above completes.
   virtual bool timesOutChanges() const { return false; }
   virtual void stat(std::vector<ObjectRef> objects, StatCompletion done) = 0;
+  // A stat that also asks each OSS to drop the object from its page cache.
+  virtual void evict(std::vector<ObjectRef> objects, StatCompletion done) {
+    stat(std::move(objects), std::move(done));
+  }
   // For each piece the first data, or hole, in its object from its offset on; kFileBytesMax: there
   // is none. What is beyond the object's end is a hole, and so is an object that need not exist.
   virtual void seek(std::vector<SearchPiece> pieces, Sought sought, SeekCompletion done) = 0;

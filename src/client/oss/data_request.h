@@ -50,6 +50,7 @@ struct DataOperation {
   // Also by piece: the checksums of its blocks, and the number of the first block in its object.
   std::vector<std::vector<uint64_t>> checksums;
   std::vector<uint64_t> firstBlocks;
+  bool evicts = false;  // a stat with kStatEvicts
   Unwanted unwanted;
   Misplaced misplaced;
   std::atomic<uint32_t> requestsLeft{0};

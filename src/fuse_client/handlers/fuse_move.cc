@@ -11,6 +11,7 @@
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
 #include "fuse_client/move/move_work.h"
+#include "fuse_client/move/probe_work.h"
 #include "protocol/move_control.h"
 #include "striping/layout_text.h"
 #include "trainfs/protocol/ioctls.h"
@@ -23,7 +24,14 @@ using Work = decltype(MoveJobs::Description::run);
 Result<Work> workFor(Request& request, const KernelHandle& handle, const MoveJobRequest& wanted) {
   Client& client = request.client();
   const InodeId inode = handle.file.inode->id;
-  if (wanted.reserved != 0 || wanted.kind > MoveJobKind::kReadReplica) return Errno(EINVAL);
+  if (wanted.kind > MoveJobKind::kForgetDirectory) return Errno(EINVAL);
+  if (wanted.kind >= MoveJobKind::kProbeRoundTrip) {
+    if (wanted.milliseconds > kProbeMillisecondsMax) return Errno(EINVAL);
+    if (!handle.file.writing || !handle.file.mappable) return Errno(EBADF);
+    const Probe probe{wanted.kind, inode, std::chrono::milliseconds(wanted.milliseconds)};
+    return Work([&client, probe](const MovePace& pace) { return runProbe(client, probe, pace); });
+  }
+  if (wanted.milliseconds != 0) return Errno(EINVAL);
   if (wanted.kind == MoveJobKind::kReadReplica) {
     if (!handle.file.mappable) return Errno(EBADF);  // not open for reading
     const ReplicaName replica{inode, wanted.generation, wanted.component, wanted.stripe,

@@ -66,6 +66,7 @@ class ExtentRun {
         admission_(request.admission),
         encrypted_(request.encrypted),
         hasSpace_(request.hasSpace),
+        evicts_(request.header.lane == kStatEvicts),
         extent_(extent),
         object_(decodeObjectId(extent.object)),
         memory_(memory),
@@ -168,6 +169,9 @@ class ExtentRun {
     outcome_.extent.offsetBytes = figures->sizeBytes;
     outcome_.extent.lengthBytes =
         std::min<uint64_t>((figures->usedBytes + 4095) / 4096, 0xffffffffu);
+    if (!evicts_) co_return;
+    const Eviction eviction = co_await store_.evictPages(object_);
+    outcome_.extent.flags = static_cast<uint32_t>(eviction) << kEvictionShift;
   }
 
   Task<> seek() {
@@ -201,6 +205,7 @@ class ExtentRun {
   const Admission admission_;
   const bool encrypted_;
   const bool hasSpace_;
+  const bool evicts_;  // if it is a stat
   const BulkExtent extent_;
   const ObjectId object_;
   const std::span<std::byte> memory_;

@@ -1,6 +1,9 @@
 #include "oss/loop/cached_range.h"
 
+#include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/mman.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -27,6 +30,32 @@ bool isCached(int file, FileRange range) {
         "allow it in the system call filter");
   munmap(mapping, bytes);
   return told && std::ranges::all_of(pages, [](unsigned char page) { return page & 1; });
+}
+
+// Only the listed file systems are known to cache nowhere else. ZFS, for example, does.
+Eviction evictFromCache(int file, uint64_t sizeBytes) {
+  constexpr uint64_t kSizeBytesMax = 64 * kGiB, kStepBytes = kGiB;
+  static const uint64_t pageBytes = sysconf(_SC_PAGESIZE);
+  struct statfs system{};
+  if (fstatfs(file, &system) != 0) return Eviction::kUncertain;
+  const auto type = static_cast<uint32_t>(system.f_type);
+  if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return Eviction::kNoDevice;
+  if (sizeBytes > kSizeBytesMax || posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED) != 0 ||
+      (type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC && type != BTRFS_SUPER_MAGIC))
+    return Eviction::kUncertain;
+  uint64_t cachedBytes = 0;
+  for (uint64_t at = 0; at < sizeBytes; at += kStepBytes) {
+    const uint64_t bytes = std::min(kStepBytes, sizeBytes - at);
+    void* mapping = mmap(nullptr, bytes, PROT_READ, MAP_SHARED, file, static_cast<off_t>(at));
+    if (mapping == MAP_FAILED) return Eviction::kUncertain;
+    std::vector<unsigned char> pages((bytes + pageBytes - 1) / pageBytes);
+    const bool isKnown = mincore(mapping, bytes, pages.data()) == 0;
+    munmap(mapping, bytes);
+    if (!isKnown) return Eviction::kUncertain;
+    for (const unsigned char page : pages) cachedBytes += (page & 1) * pageBytes;
+  }
+  // The kernel skips pages that it is working on.
+  return cachedBytes <= sizeBytes / 100 ? Eviction::kDone : Eviction::kUncertain;
 }
 
 }  // namespace trainfs::oss

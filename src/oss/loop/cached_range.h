@@ -5,6 +5,7 @@
 
 #include <memory>
 
+#include "trainfs/protocol/bulk.h"
 #include "trainfs/types.h"
 
 namespace trainfs::oss {
@@ -16,5 +17,8 @@ struct CachedRange {
 
 // False also if that cannot be told. Does not read, and does not wait.
 bool isCached(int file, FileRange range);
+
+// Drops the file's clean pages, and checks that they are gone. It can block.
+Eviction evictFromCache(int file, uint64_t sizeBytes);
 
 }  // namespace trainfs::oss

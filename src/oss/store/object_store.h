@@ -41,6 +41,7 @@ struct ObjectStoreLimits {
   size_t dirtyObjects = 12288;           // then writes wait for the cleaner; below `descriptors`
   size_t failedObjects = 1024;           // whose flush failed; with more the OST gives up
   std::chrono::milliseconds idle{5000};  // unchanged for so long: cleaned in the background
+  // `tfs bench` times the flush of a little less than this (tools/tfs/bench/server_probes.cc).
   uint64_t streamedBytes = 8 * kMiB;     // into one object: then it is flushed behind the writer
   // Streams into replicas bypass the page cache while the disk takes them this fast; 0: never.
   uint64_t directBytesPerSecond = 200 * kMiB;
@@ -103,6 +104,7 @@ class ObjectStore {
   };
   Task<Existed> sync(ObjectId id, Urgency urgency = Urgency::kNow);
   Task<Result<Figures>> stat(ObjectId id);
+  Task<Eviction> evictPages(ObjectId id);  // from the page cache
   struct Place {
     bool exists = false;
     std::optional<uint64_t> offsetBytes;  // none: nothing of that kind from there on

@@ -1,4 +1,4 @@
-// Verifies objects on the disk itself, for the scrubber.
+// Gets past the page cache to the disk itself, for the scrubber and for `tfs bench`.
 #include <fcntl.h>
 
 #include <algorithm>
@@ -53,6 +53,19 @@ Task<Status> ObjectStore::verifyOnDisk(ObjectId id, BlockRange blocks, std::span
     if (auto same = compare(*object, at / kBlockBytes, found, *known); !same) co_return same;
   }
   co_return Done{};
+}
+
+// The lock keeps the descriptor open.
+Task<Eviction> ObjectStore::evictPages(ObjectId id) {
+  const Pin object(*this, stateOf(id));
+  if (auto status = co_await ensureLoaded(*object); !status) co_return Eviction::kUncertain;
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead, {});
+  if (object->missing()) co_return Eviction::kUncertain;
+  const std::function<int()> drop = [file = object->fd, sizeBytes = object->sizeBytes] {
+    return static_cast<int>(evictFromCache(file, sizeBytes));
+  };
+  const int outcome = co_await disk_->call(drop);
+  co_return static_cast<Eviction>(outcome);
 }
 
 }  // namespace trainfs::oss

@@ -42,6 +42,7 @@ uint64_t FrameWriter::startRequest(const Request& request) {
   const bool isWrite = request.op == BulkOp::kWrite;
   BulkHeader header = headerFor(*request.channel, request.op, &request);
   header.requestId = request.id;
+  if (request.op == BulkOp::kStat && request.operation->evicts) header.lane = kStatEvicts;
   header.payloadBytes = isWrite ? request.payloadBytes : 0;
   header.extentCount = static_cast<uint16_t>(request.slices.size());
   header.sumCount = static_cast<uint16_t>(request.sums.size());

@@ -33,6 +33,8 @@ void ReplyRules::takeResults(Request& request, const ReplyHead& reply) {
         operation.figures[slice.piece] = {.exists = exists,
                                           .sizeBytes = extent.offsetBytes,
                                           .usedBytes = uint64_t{extent.lengthBytes} * 4096};
+        operation.figures[slice.piece].eviction =
+            static_cast<Eviction>((extent.flags & kEvictionBits) >> kEvictionShift);
         break;
       case BulkOp::kSeekData:
         operation.found[slice.piece] = exists ? extent.offsetBytes : kBulkNowhere;
