@@ -6,6 +6,7 @@ man_pages = [
   'tfs.1',
   'tfs-auth.1',
   'tfs-backup.1',
+  'tfs-bench.1',
   'tfs-cache.1',
   'tfs-clone.1',
   'tfs-chain.1',

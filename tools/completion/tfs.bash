@@ -74,7 +74,7 @@ _tfs() {
       pool) [ "$COMP_CWORD" = 2 ] && words=(list new add remove copies destroy) ;;
       get_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*//') ;;
       set_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*/=/') ;;
-      df | health | doctor | fsck | rebalance | upgrade | osts | mdts | features | getname | fid2path | changelog*) mapfile -t words < <(_tfs_mounts) ;;
+      df | health | doctor | bench | fsck | rebalance | upgrade | osts | mdts | features | getname | fid2path | changelog*) mapfile -t words < <(_tfs_mounts) ;;
       stats) mapfile -t words < <(_tfs_stats_words "$tfs" "${COMP_WORDS[COMP_CWORD - 1]}") ;;
       quota | setquota) mapfile -t words < <(_tfs_quota_words "${COMP_WORDS[COMP_CWORD - 1]}") ;;
     esac

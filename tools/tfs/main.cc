@@ -11,6 +11,7 @@
 #include "base/version.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/backup/backup_commands.h"
+#include "tfs/bench/bench.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/lfs_gaps.h"
 #include "tfs/doctor/doctor.h"
@@ -35,7 +36,7 @@ const CommandGroup kGroups[] = {
     {"Snapshots and backups", {&kClone, &kSnapshot, &kRemove, &kBackup, &kRecover}},
     {"Space, quotas and limits", {&kDf, &kDu, &kQuota, &kSetquota, &kProject, &kQos}},
     {"Health and performance",
-     {&kHealth, &kDoctor, &kCheck, &kTop, &kProfile, &kStats, &kFeatures}},
+     {&kHealth, &kDoctor, &kBench, &kCheck, &kTop, &kProfile, &kStats, &kFeatures}},
     {"Servers and configuration",
      {&kOsts, &kOst, &kMdts, &kMds, &kGetParam, &kSetParam, &kUpgrade}},
     {"Placement of data", {&kPool, &kRebalance, &kTier, &kHeatGet}},

@@ -6,13 +6,16 @@ foreach folder : ['access', 'activity', 'admin', 'backup', 'cache', 'cli', 'clie
     'keys', 'layout', 'locate', 'lustre', 'move', 'pack', 'quota', 'rebalance', 'snapshot', 'status', 'tier']
   subdir(folder)
 endforeach
+subdir('bench')
 
 # Everything but main(), so that tests can have it.
 tfs_lib = static_library('tfs', tfs_sources,
   include_directories: tfs_includes, dependencies: [engines, dependencies['yaml-0.1']], override_options: unoptimized)
 tfs_per_file_lib = static_library('tfs_per_file', tfs_per_file_sources, include_directories: tfs_includes,
   dependencies: engines, override_options: 'optimization=1')
-tfs_dep = declare_dependency(link_with: [tfs_lib, tfs_per_file_lib], include_directories: tfs_includes,
-  dependencies: engines)
+tfs_bench_lib = static_library('tfs_bench', tfs_bench_sources, include_directories: tfs_includes,
+  dependencies: [engines, host_counters], override_options: unoptimized)
+tfs_dep = declare_dependency(link_with: [tfs_bench_lib, tfs_lib, tfs_per_file_lib], include_directories: tfs_includes,
+  dependencies: [engines, host_counters])
 tfs = executable('tfs', 'main.cc', include_directories: includes, dependencies: [build_commit, tfs_dep],
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), override_options: unoptimized, install: true)
