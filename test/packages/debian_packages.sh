@@ -3,8 +3,7 @@
 # Alone: tools/package runs ninja in the build directory.
 # shellcheck source=test/packages/lib.sh
 . "$ROOT/test/packages/lib.sh"
-# shellcheck source=/dev/null
-release=$(. /etc/os-release && echo "$VERSION_CODENAME")
+release=$(this_release)
 build_packages debs
 lintian --fail-on error,warning "$packages"/*.deb "$packages"/debug/*.deb
 
@@ -91,7 +90,7 @@ inside trainfs-minicluster up --mount /mnt/again
 inside cmp "$WORK/blob" /mnt/again/after-purge
 inside trainfs-minicluster down
 
-start_container "$release-torch"
+start_container "$release" python3-torch
 apt_install "$packages"/*.deb
 has_no_compiler
 start_and_mount

@@ -2,41 +2,8 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all # These tests are about the packages.
-
-systems=${TRAINFS_TEST_SYSTEMS:-/var/cache/trainfs-test-systems}
-
-# cached_system RELEASE[-torch]: creates $systems/NAME unless it exists. It is a minimal Debian with only the standard
-# archive; with -torch it also has PyTorch. Remove the directory to get newer packages.
-cached_system() {
-  local name=$1 release=${1%-torch}
-  [ "$name" = "$release" ] || cached_system "$release"
-  mkdir -p "$systems"
-  (
-    flock 9
-    [ ! -d "$systems/$name" ] || exit 0
-    rm -rf --one-file-system "$systems/$name.new"
-    echo "creating $systems/$name; the log is $systems/$name.log"
-    if [ "$name" = "$release" ]; then bootstrap "$release"; else add_torch "$release"; fi >"$systems/$name.log" 2>&1
-    mv "$systems/$name.new" "$systems/$name"
-  ) 9>"$systems/$name.lock"
-}
-
-bootstrap() { # RELEASE
-  local archive new=$systems/$1.new
-  # shellcheck disable=SC2016 # apt expands it.
-  archive=$(apt-get indextargets --format '$(REPO_URI)' 'ORIGIN: Debian' 'LABEL: Debian' | sed -n 1p)
-  unshare --mount debootstrap --variant=minbase "$1" "$new" "${archive:?apt knows no Debian archive}"
-  echo force-unsafe-io >"$new/etc/dpkg/dpkg.cfg.d/unsafe-io"
-  echo 'Acquire::Languages "none";' >"$new/etc/apt/apt.conf.d/no-languages"
-  chroot "$new" sh -ec 'apt-get update; apt-get clean'
-}
-
-add_torch() { # RELEASE
-  cp -a "$systems/$1" "$systems/$1-torch.new"
-  # shellcheck disable=SC2016 # The inner shell expands it.
-  unshare --mount sh -ec 'mount -t proc proc "$0/proc"; exec chroot "$0" sh -ec "$1"' "$systems/$1-torch.new" \
-    'DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends python3-torch; apt-get clean'
-}
+# shellcheck source=test/lib/containers/systems.sh
+. "$ROOT/test/lib/containers/systems.sh"
 
 # library_reads LIBRARY: the source of the Python package reads through it what the mount has written.
 library_reads() {
@@ -57,18 +24,15 @@ build_packages() {
   fi
 }
 
-# start_container NAME: runs a cached system, or with "host" this machine's own, in new namespaces. Only changes to
-# $WORK and to the data of trainfs-minicluster reach the disk. A container that runs already is ended first.
+# start_container RELEASE [PACKAGE...]: runs a cached system, or with "host" this machine's own, in new namespaces. Only
+# changes to $WORK and to the data of trainfs-minicluster reach the disk. A container that runs already is ended first.
 container_init='' container_job=''
 start_container() {
   local lower=/ home
   [ -e /dev/fuse ] || skip "there is no /dev/fuse"
   stop_container
-  if [ "$1" != host ]; then
-    cached_system "$1"
-    lower=$systems/$1
-  fi
-  echo "-- $1"
+  [ "$1" = host ] || lower=$(cached_system "$@")
+  echo "-- $*"
   home=$(mktemp -d "$WORK/container-$1.XXXX")
   chmod 755 "$WORK"
   unshare --mount --pid --net --ipc --uts --fork --kill-child bash "$ROOT/test/lib/harness/container_init.sh" "$lower" "$home" &

@@ -39,7 +39,7 @@ units_find_their_programs /usr/local/lib/systemd/system
 inside /srv/moved/setup --remove
 expect "" inside find /usr /etc ! -type d -path '*trainfs*'
 
-start_container trixie-torch
+start_container trixie python3-torch
 has_no_compiler
 unpack /opt/trainfs
 inside /opt/trainfs/setup

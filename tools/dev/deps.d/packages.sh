@@ -10,11 +10,11 @@ readonly BUILD_PACKAGES=(
 )
 readonly RUN_AND_TEST_PACKAGES=(
   fuse3 systemd iproute2 attr acl e2fsprogs xfsprogs git rsync tar sqlite3 fio util-linux-extra procps gcc libc6-dev groff-base zsh python3-venv
-  python3-numpy python3-torch python3-tqdm python3-pygal python3-h5py python3-zarr python3-lmdb tcpdump curl strace zstd
+  python3-numpy python3-torch python3-tqdm python3-pygal python3-h5py python3-zarr python3-lmdb tcpdump curl strace zstd debootstrap
 )
 # This clang-tidy skips system headers, which saves two thirds of its time. Debian 12 has it in its security suite.
 readonly LINT_PACKAGES=(clang-tidy-22 clang-tools-19 shellcheck) # tools/lint installs ruff and mypy from PyPI
-readonly PACKAGING_PACKAGES=(debhelper dpkg-dev file patchelf debootstrap lintian)
+readonly PACKAGING_PACKAGES=(debhelper dpkg-dev file patchelf lintian)
 readonly BROWSER_PACKAGES=(chromium fonts-dejavu-core)
 readonly JAVA_PACKAGES=(default-jdk-headless maven)
 # Of these a release itself may have too old a version; its backports then have a new enough one.
