@@ -57,14 +57,14 @@ void MdsSession::inherit(Recorded<MdsSessionRecord> record) {
 kj::Promise<void> MdsSession::stayConnected() {
   const MdsServers::Open open = [this](Connection& connection) { return openSession(connection); };
   const MdsServers::OnFailure onFailure = [this](const NoSession& failure) {
-    if (onFirst_) onFirst_(failure);
+    if (onFirst_ && !hasOpened_) onFirst_(failure);
     noteDenial(failure);
   };
   bool lost = false;
   while (!ended_) {
     auto delay = 0 * kj::SECONDS;
     try {
-      auto connection = co_await servers_.findLeader(open, onFailure, onFirst_ != nullptr);
+      auto connection = co_await servers_.findLeader(open, onFailure, onFirst_ && !hasOpened_);
       servers_.endSearch();
       if (lost) spdlog::info("reconnected to the MDS");
       co_await renewUntilLost(*connection);
@@ -93,6 +93,7 @@ void MdsSession::noteDenial(const NoSession& failure) {
   link_.denied = true;
   link_.id = epoch_ = 0;
   events_.denied(link_.mdt);
+  if (onFirst_) onFirst_(failure);
   renewal_.cancelLapse();
   link_.wakeWaiters();
 }
@@ -194,10 +195,8 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
   renewal_.allowIdling(opened.getMayIdle());
   if (options_.idles) probeWhileSilent(*connection.stream);
   startLifeline(connection, opened, fresh);
-  if (onFirst_) {
-    onFirst_(std::nullopt);
-    onFirst_ = nullptr;
-  }
+  hasOpened_ = true;
+  if (onFirst_) onFirst_(std::nullopt);
   failed.cancel();
   link_.wakeWaiters();
 }

@@ -18,8 +18,8 @@ namespace trainfs::client {
 
 class MdsSession final {
  public:
-  // Called once, with nothing when the first session is open; or each time a round over all servers
-  // failed.
+  // Called with nothing when a session is open. Until the first one, it is also called each time a
+  // round over all servers has failed. Later it is called when calls begin to fail with EACCES.
   using FirstSession = std::function<void(std::optional<NoSession> failure)>;
 
   MdsSession(uint16_t mdt, std::vector<HostPort> servers, const MdsClientOptions& options,
@@ -75,6 +75,7 @@ class MdsSession final {
   uint64_t resumptions_ = 0;                  // asked for
   bool isUnannounced_ = false;                // the session is new, and `events_` does not know
   std::vector<InodeId> removed_;              // from the first reply of that session
+  bool hasOpened_ = false;
   bool ended_ = false;
   bool endAccepted_ = false;  // the MDS has refused a renewal since end() was sent
   kj::Promise<void> attaching_ = nullptr;  // the lifeline of the present connection

@@ -81,11 +81,8 @@ void MdsThread::noteEnded() {
 
 void MdsThread::noteFirst(std::optional<NoSession> failure) {
   MutexLock lock(mutex_);
-  if (failure) {
-    failure_ = std::move(*failure);
-  } else {
-    open_ = true;
-  }
+  open_ = !failure;
+  if (failure) failure_ = std::move(*failure);
   changed_.notify_all();
 }
 

@@ -5,6 +5,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "auth/keyring.h"
@@ -139,6 +140,8 @@ std::string features(FuseMount& mount) {
   line(text, "request_bytes", "-", std::to_string(kernel.maxWriteBytes));
   line(text, "readahead_bytes", "-", std::to_string(kernel.readaheadBytes));
   if (!kernel.whyNoReadahead.empty()) line(text, "readahead", "no", kernel.whyNoReadahead);
+  const std::string refusal = whyRefused(client);
+  feature(text, "access", refusal.empty(), "the MDS has not refused this mount", refusal);
   feature(text, "caching", client.coherence().mayCache(),
           "cached data is valid until another client modifies it",
           "MDS lease not renewed; caching is disabled until the MDS responds");
@@ -200,6 +203,13 @@ void relay(const RequestPtr& request, std::string_view suffix, size_t size) {
 }
 
 }  // namespace
+
+std::string whyRefused(Client& client) {
+  auto failure = client.mds().waitForSession({});
+  if (!failure || !failure->denied) return {};
+  std::ranges::replace_if(failure->reasons, [](unsigned char c) { return c < ' '; }, ' ');
+  return failure->reasons;
+}
 
 void mountAttribute(const RequestPtr& request, std::string_view name, size_t size) {
   constexpr std::string_view kRelay = "relay";

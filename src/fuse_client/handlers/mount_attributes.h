@@ -20,4 +20,7 @@ inline constexpr std::string_view kMountAttributes = "system.trainfs.";
 //                                 the cursor as the page before gave it); the superuser's alone
 void mountAttribute(const RequestPtr& request, std::string_view name, size_t size);
 
+// Empty unless the MDS refuses the mount's key, so that calls fail with EACCES. Does not block.
+std::string whyRefused(Client& client);
+
 }  // namespace trainfs::client
