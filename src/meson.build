@@ -82,6 +82,7 @@ reserved_port = declare_dependency(link_with: reserved_port_lib, include_directo
   dependencies: [base, rpc])
 
 subdir('auth')
+subdir('mounting')
 subdir('striping')
 subdir('tiering')
 subdir('activity')

@@ -23,8 +23,8 @@ endforeach
 install_data('completion/_tfs', 'completion/_trainfs', 'completion/_trainfs-minicluster', install_dir: zsh_completions)
 
 # mount(8) looks for helpers nowhere but in /sbin, whatever the prefix is.
-mount_trainfs = executable('mount.trainfs', 'mount/mount_trainfs.cc',
-  include_directories: include_directories('../src'), dependencies: build_commit,
+mount_trainfs = executable('mount.trainfs', 'mount/client_process.cc', 'mount/retry_options.cc',
+  'mount/retrying_mount.cc', 'mount/mount_trainfs.cc', dependencies: [build_commit, mounting], override_options: unoptimized,
   cpp_args: ['-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
              '-DTRAINFS_CLIENT_INSTALLED="@0@"'.format(get_option('prefix') / get_option('sbindir') / 'trainfs-client')],
   install: true, install_dir: get_option('mount_helper_dir'))

@@ -26,6 +26,7 @@
 #include "fuse_client/kernel/thread_progress.h"
 #include "fuse_client/mount/abort_watch.h"
 #include "fuse_client/mount/dead_mount.h"
+#include "mounting/mount_guard.h"
 #include "trainfs/base/io_backend.h"
 
 // Only our patch of libfuse defines it (tools/deps). Weak, so that the linker decides: a build
@@ -97,6 +98,11 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, std::fun
   mount_.kernelFeatures().libfuseMended = trainfs_libfuse_uring_mended != nullptr;
   if (auto reason = prepareUring(); !reason.empty()) noUring(reason);
   makeSession();
+  mounting::removeCover(mountPoint_);  // as late as possible
+  // Listing another mount could block, or trigger an automount.
+  if (mounting::mountTypeAt(mountPoint_).empty() && mounting::hasEntries(mountPoint_))
+    spdlog::warn("the mount hides local files in {}; a job may have written them while trainfs was "
+                 "not mounted", mountPoint_);
   if (fuse_session_mount(session_, mountPoint_.c_str()) != 0) {
     fuse_session_destroy(session_);
     throw std::runtime_error("cannot mount on " + mountPoint_ + ": " +

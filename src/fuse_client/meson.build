@@ -9,7 +9,7 @@ fuse_support_lib = static_library('fuse_support',
   'restart/channel.cc', 'restart/mount_records.cc', 'restart/request_class.cc', 'restart/request_journal.cc',
   'restart/restart_reply.cc', 'throttle/throttle.cc', 'sizes/resizes.cc', 'sizes/size_refresh.cc',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
-  dependencies: [client_core_dep, client_options_dep, metrics])
+  dependencies: [client_core_dep, client_options_dep, metrics, mounting])
 fuse_support_dep = declare_dependency(link_with: fuse_support_lib, dependencies: [client_core_dep, client_options_dep, metrics])
 
 pooled_new = get_option('b_sanitize') != 'none' ? [] : declare_dependency(link_args: '-Wl,--wrap=calloc,--wrap=free',

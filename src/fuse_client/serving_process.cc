@@ -12,6 +12,7 @@
 #include "base/usable_cpus.h"
 #include "client/disk_cache/disk_cache.h"
 #include "fuse_client/handlers/fuse_cache.h"
+#include "fuse_client/handlers/mount_attributes.h"
 #include "fuse_client/metrics.h"
 #include "fuse_client/mount_handover.h"
 #include "fuse_client/mount_takeover.h"
@@ -42,19 +43,31 @@ bool waitFor(std::initializer_list<int> descriptors, std::chrono::milliseconds t
              poll(waiting.data(), waiting.size(), static_cast<int>(timeout.count()))) > 0;
 }
 
-// Empty once there is a session; else why there is none.
-std::string waitForSession(MdsClient& mds, const MountOptions& options) {
+// The mount failed because of servers that may be ready later.
+struct ServersNotReady : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+// A server that drops a handshake looks like one without a key. A server's key looks invalid until
+// the clocks are set.
+bool isServersFault(const NoSession& denial) {
+  return denial.reasons.find("the server does not answer with TLS") != std::string::npos ||
+         denial.reasons.find("the server's key is not valid") != std::string::npos;
+}
+
+// Throws the reason if there is no session.
+void waitForSession(MdsClient& mds, const MountOptions& options) {
   const auto deadline =
       std::chrono::steady_clock::now() + std::chrono::seconds(options.connectTimeoutSeconds);
-  for (;;) {
-    const auto failure = mds.waitForSession(kSessionLookEvery);
-    if (!failure) return {};
-    if (isStopPending()) return "interrupted by a signal: " + failure->reasons;
-    if (failure->wrongServers || failure->denied)
-      return "cannot mount " + options.fsname + ": " + failure->reasons;
+  while (const auto failure = mds.waitForSession(kSessionLookEvery)) {
+    if (isStopPending()) throw std::runtime_error("interrupted by a signal: " + failure->reasons);
+    const std::string refusal = "cannot mount " + options.fsname + ": " + failure->reasons;
+    if (failure->denied && isServersFault(*failure)) throw ServersNotReady(refusal);
+    if (failure->wrongServers || failure->denied) throw std::runtime_error(refusal);
     if (std::chrono::steady_clock::now() >= deadline)
-      return "cannot reach an MDS of " + options.fsname + " within " +
-             std::to_string(options.connectTimeoutSeconds) + " seconds: " + failure->reasons;
+      throw ServersNotReady("cannot reach an MDS of " + options.fsname + " within " +
+                            std::to_string(options.connectTimeoutSeconds) +
+                            " seconds: " + failure->reasons);
   }
 }
 
@@ -148,8 +161,7 @@ void ServingProcess::mount(std::shared_ptr<auth::Keyring> keyring, const std::st
                       std::filesystem::read_symlink("/proc/self/exe", ignored).string());
     makeMount(std::move(keyring));
     fuse_->start();
-    if (auto wrong = waitForSession(fuse_->client().mds(), options_); !wrong.empty())
-      throw std::runtime_error(wrong);
+    waitForSession(fuse_->client().mds(), options_);
     hasSession = true;
     mountInKernel();
   } catch (const std::exception& error) {
@@ -158,7 +170,7 @@ void ServingProcess::mount(std::shared_ptr<auth::Keyring> keyring, const std::st
     if (hasSession) fuse_->client().mds().end(kEndTimeout);
     if (!options_.logFile.empty()) spdlog::error("{}", error.what());
     dup2(*complaints, STDERR_FILENO);
-    daemon.failed(error.what());
+    daemon.failed(error.what(), dynamic_cast<const ServersNotReady*>(&error) != nullptr);
   }
   if (options_.verbose) std::fputs(kernel_->describe().c_str(), stdout);
   std::fflush(stdout);
@@ -173,8 +185,12 @@ void ServingProcess::mount(std::shared_ptr<auth::Keyring> keyring, const std::st
 void ServingProcess::mountInKernel() {
   Client& client = fuse_->client();
   const std::chrono::seconds timeout(options_.connectTimeoutSeconds);
-  if (auto wrong = client.chooseRoot(options_.directory, timeout); !wrong.empty())
-    throw std::runtime_error("cannot mount a directory of " + options_.fsname + ": " + wrong);
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  if (auto wrong = client.chooseRoot(options_.directory, timeout); !wrong.empty()) {
+    wrong = "cannot mount a directory of " + options_.fsname + ": " + wrong;
+    if (std::chrono::steady_clock::now() >= deadline) throw ServersNotReady(wrong);
+    throw std::runtime_error(wrong);
+  }
   records_->mount().root = client.inodes().root();
   records_->setText(Topic::kUuid, client.waitForUuid());
   fuse_->recordServers();
@@ -204,6 +220,9 @@ void ServingProcess::startMetrics() {
                 client.coherence().mayCache());
     fillDiskCacheMetrics(page, options_.mountPoint, client);
     const MetricsPage::Labels mount{{"mount", options_.mountPoint}};
+    page.gauge("trainfs_client_refused",
+               "1 while the MDS refuses the mount's key, so that calls fail with EACCES.", mount,
+               whyRefused(client).empty() ? 0 : 1);
     page.counter("trainfs_client_restarts_total", "Planned restarts of the mount's client.", mount,
                  records_->mount().restarts);
     page.counter("trainfs_client_crashes_total",

@@ -5,6 +5,8 @@
 #include "base/server_list.h"
 #include "fuse_client/mount/mount_options.h"
 #include "fuse_client/mount/remount.h"
+#include "mount/retry_options.h"
+#include "mounting/waiting_mounts.h"
 #include "target.h"
 
 using namespace trainfs;
@@ -20,6 +22,8 @@ std::vector<std::string> fuzz::seeds() {
           "10.0.0.1@o2ib1:/trainfs",
           std::string("2001:db8::1@tcp:2001:db8::") + '\0' + "=tcp:[fd00::3]:9@tcp:fd00::4@tcp:9",
           "user_xattr,acl=on,lazystatfs,nouser_fid2path,noacl,retry=3",
+          "bg,retry=10000,context=\"a,fg\",fg=off,retry=1.5h,remount",
+          mounting::encodeWaitingMount({7, 100, "/mnt", "mds1:/trainfs", "no MDS", {}}),
           "cache_dir=/nvme/cache/,cache_size=1.5T",
           "ro,soft,soft_timeout=60,connect_timeout=10,threads=4,data_workers=2,lanes=1,uring=auto",
           "io_uring_q_depth=128,io_backend=epoll,stream=all,stream_min=64M,readahead_kb=4096,"
@@ -49,11 +53,29 @@ void checkServerList(const std::string& text) {
   if (!hasNumericHost) require(parseServerList(nids, again).empty() && again == servers);
 }
 
+// What the helper passes on has none of its own options.
+void checkRetryOptions(std::string list) {
+  mounting::RetryOptions options, again;
+  if (!mounting::takeRetryOptions(list, options).empty()) return;
+  require(options.retryTime().count() >= 0 &&
+          options.retryTime() <= mounting::RetryOptions::kRetryMax);
+  require(mounting::takeRetryOptions(list, again).empty() && !again.isGiven());
+}
+
+void checkWaitingMount(const std::string& bytes) {
+  const auto mount = mounting::decodeWaitingMount(bytes);
+  if (!mount) return;
+  const auto again = mounting::decodeWaitingMount(mounting::encodeWaitingMount(*mount));
+  require(again && again->mountPoint == mount->mountPoint && again->pid == mount->pid);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string text(fuzz::text(data, size));
   checkServerList(text);
+  checkRetryOptions(text);
+  checkWaitingMount(text);
   MountOptions fromSource;
   if (parseSource(text, fromSource).empty()) {
     require(!fromSource.fsname.empty() && fromSource.fsname.find('/') == std::string::npos);

@@ -15,8 +15,26 @@
 
 #include "base/log_format.h"
 #include "fuse_client/mount/dead_mount.h"
+#include "mounting/attempt.h"
 
 namespace trainfs::client {
+
+namespace {
+
+volatile sig_atomic_t childToStop = 0;
+
+int failureStatus(bool isTemporary) {
+  return isTemporary && mounting::isAttempt() ? mounting::kExitTryAgain : 1;
+}
+
+// A cancelled attempt must not mount later.
+void passStopSignalsTo(pid_t child) {
+  childToStop = child;
+  for (const int number : {SIGTERM, SIGINT, SIGHUP})
+    signal(number, [](int) { kill(childToStop, SIGTERM); });
+}
+
+}  // namespace
 
 Daemon::Daemon(bool foreground, std::chrono::seconds patience, const std::string& mountPoint)
     : foreground_(foreground) {
@@ -27,6 +45,7 @@ Daemon::Daemon(bool foreground, std::chrono::seconds patience, const std::string
   if (child < 0) failed(std::string("fork: ") + std::strerror(errno));
   if (child != 0) {
     close(ends[1]);
+    if (mounting::isAttempt()) passStopSignalsTo(child);
     waitForChild(child, ends[0], patience, mountPoint);
   }
   close(ends[0]);
@@ -50,12 +69,13 @@ void Daemon::waitForChild(int child, int pipe, std::chrono::seconds patience,
   }
   int status = 0;
   waitpid(child, &status, 0);
-  if (!WIFSIGNALED(status)) _exit(1);  // it has said why
+  if (!WIFSIGNALED(status))  // it has said why
+    _exit(failureStatus(WEXITSTATUS(status) == mounting::kExitTryAgain));
   if (readable > 0)
     std::fprintf(stderr, "trainfs-client: terminated by a signal: %s\n",
                  strsignal(WTERMSIG(status)));
   removeDeadMounts(mountPoint);
-  _exit(1);
+  _exit(failureStatus(readable == 0));
 }
 
 void Daemon::detach(bool foreground, const std::string& logFile) {
@@ -87,10 +107,10 @@ void Daemon::ready() {
   close(readyPipe_);
 }
 
-void Daemon::failed(const std::string& reason) {
+void Daemon::failed(const std::string& reason, bool isTemporary) {
   std::fprintf(stderr, "trainfs-client: %s\n", reason.c_str());
   std::fflush(nullptr);
-  _exit(1);
+  _exit(failureStatus(isTemporary));
 }
 
 }  // namespace trainfs::client

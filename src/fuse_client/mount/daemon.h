@@ -23,7 +23,8 @@ class Daemon {
   // For a forked process that will not call ready().
   void disown();
   // Prints the reason and ends the process.
-  [[noreturn]] void failed(const std::string& reason);
+  // `isTemporary`: a later attempt can succeed; see mounting/attempt.h.
+  [[noreturn]] void failed(const std::string& reason, bool isTemporary = false);
 
  private:
   [[noreturn]] void waitForChild(int child, int pipe, std::chrono::seconds patience,

@@ -37,9 +37,14 @@ struct RefusedLustreOption {
 inline constexpr std::string_view kOnlyForLustreTargets =
     "it applies to Lustre targets, and trainfs targets are started by trainfs-mds and trainfs-oss";
 
+inline constexpr std::string_view kOnlyForTheHelper =
+    "only mount.trainfs retries; use 'mount -t trainfs', or set connect_timeout=SECONDS";
+
 inline constexpr RefusedLustreOption kRefusedLustreOptions[] = {
     {"nolock", "caches are always coherent; for file locks, see localflock and noflock"},
-    {"retry", "set how long the mount waits for an MDS with connect_timeout=SECONDS"},
+    {"retry", kOnlyForTheHelper},
+    {"bg", kOnlyForTheHelper},
+    {"fg", kOnlyForTheHelper},
     {"network", "the routing table selects the network"},
     {"mgsnode", "name the servers in the source, as in HOST@tcp:HOST@tcp:/FSNAME"},
     {"skpath", "give a trainfs key with key=FILE"},

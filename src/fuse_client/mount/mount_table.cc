@@ -1,9 +1,8 @@
 #include "fuse_client/mount/mount_table.h"
 
-#include <mntent.h>
-
-#include <cstdlib>
 #include <fstream>
+
+#include "mounting/fstab.h"
 
 namespace trainfs::client {
 
@@ -23,13 +22,9 @@ std::optional<MountLine> mountAt(const std::string& mountPoint) {
 }
 
 std::string optionsInFstab(const std::string& mountPoint) {
-  const char* path = std::getenv("LIBMOUNT_FSTAB");
-  FILE* file = setmntent(path != nullptr ? path : _PATH_MNTTAB, "re");
-  if (file == nullptr) return {};
   std::string options;
-  while (const mntent* line = getmntent(file))
-    if (line->mnt_dir == mountPoint) options = line->mnt_opts;
-  endmntent(file);
+  for (const auto& line : mounting::readFstab())
+    if (line.mountPoint == mountPoint) options = line.options;
   return options;
 }
 
