@@ -51,9 +51,9 @@ _tfs() {
     mapfile -t words < <(_tfs_options "$tfs" "$command"; echo --help)
   else
     case $command in
-      check) words=(osts mdts mgts all servers) ;;
+      check) words=(osts mdts mgts all servers mount) ;;
       mds) [ "$COMP_CWORD" = 2 ] && words=(status add remove transfer) ;;
-      client) if [ "$COMP_CWORD" = 2 ]; then words=(restart status); else mapfile -t words < <(_tfs_mounts); fi ;;
+      client) if [ "$COMP_CWORD" = 2 ]; then words=(restart status cancel); else mapfile -t words < <(_tfs_mounts); fi ;;
       clients) [ "$COMP_CWORD" = 2 ] && words=(list evict) ;;
       ost) [ "$COMP_CWORD" = 2 ] && words=(lost found maintenance drain remove)
         [ "$COMP_CWORD" = 4 ] && [ "${COMP_WORDS[2]}" = maintenance ] && words=(on off) ;;

@@ -10,7 +10,7 @@ subdir('bench')
 
 # Everything but main(), so that tests can have it.
 tfs_lib = static_library('tfs', tfs_sources,
-  include_directories: tfs_includes, dependencies: [engines, dependencies['yaml-0.1']], override_options: unoptimized)
+  include_directories: tfs_includes, dependencies: [engines, mounting, dependencies['yaml-0.1']], override_options: unoptimized)
 tfs_per_file_lib = static_library('tfs_per_file', tfs_per_file_sources, include_directories: tfs_includes,
   dependencies: engines, override_options: 'optimization=1')
 tfs_bench_lib = static_library('tfs_bench', tfs_bench_sources, include_directories: tfs_includes,

@@ -121,6 +121,7 @@ mount_on_host inner
 expect hello inside follower cat "$parent/inner/shared/file"
 end_container follower
 minicluster stop mds0
-prolog "$mnt" # an outage of the servers must not drain every node
+prolog "$mnt" & # a short outage of the servers must not drain every node
 minicluster start mds0
+wait $!
 umount "$host/inner" "$host/trainfs"

@@ -1,5 +1,5 @@
-// tfs client: shows the client processes of this node's mounts, or hands the mounts over to the
-// installed client program.
+// tfs client: shows the client processes of this node's mounts, hands the mounts over to the
+// installed client program, or cancels mounts that are still waiting.
 #include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
 
@@ -10,10 +10,12 @@
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "mounting/mount_guard.h"
 #include "protocol/restart_control.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/cli/input_text.h"
 #include "tfs/client/local_mounts.h"
+#include "tfs/client/mount_check.h"
 #include "trainfs/base/descriptor.h"
 
 namespace trainfs::tfs {
@@ -46,6 +48,8 @@ json statusOf(const ReachedClient& client, const JobLimit& limit, std::chrono::s
   status["restartable"] = whyNot.empty();
   status["version"] = textOrNull(client.detail("client_version"));
   status["program"] = textOrNull(client.detail("client_program"));
+  if (client.features.contains("access")) status["refused"] = client.lacks("access");
+  if (client.lacks("access")) status["refusal"] = client.detail("access");
   for (const char* key : {"client_pid", "supervisor_pid", "restarts", "crashes"})
     status[key] = numberOrNull(client.detail(key));
   limit.set(timeout, status);  // The program may be on a file system that hangs.
@@ -64,6 +68,7 @@ void printField(const char* name, const json& value, const std::string& remark =
 void printClientStatus(const json& status) {
   std::printf("%s:\n", printable(status["mounted_on"].get<std::string>()).c_str());
   printField("source", status["source"]);
+  printField("refused", status["refusal"], "; calls fail with EACCES");
   printField("version", status["version"]);
   const json& installed = status["installed_program"];
   printField("program", status["program"],
@@ -85,7 +90,7 @@ int reportStatuses(const ClientRequest& request, json& results) {
   for (json& status : results) {
     status.emplace("restartable", false);
     for (const char* key : {"version", "program", "installed_program", "client_pid",
-                            "supervisor_pid", "restarts", "crashes"})
+                            "supervisor_pid", "restarts", "crashes", "refused", "refusal"})
       status.emplace(key, nullptr);
     if (status["outcome"] != "running")
       exitStatus = failure(
@@ -175,6 +180,58 @@ int reportRestarts(const ClientRequest& request, json& results) {
   return status;
 }
 
+// A path that leads to a waiting mount already has a result, which does not say so.
+void addWaitingMounts(const ClientRequest& request, json& results) {
+  if (request.paths.empty()) {
+    for (const auto& mount : mounting::listWaitingMounts())
+      results.push_back(outcomeOfWaiting(mount));
+    return;
+  }
+  for (json& result : results)
+    if (const auto mount = waitingMountOf(result["mounted_on"]);
+        mount && result["source"].is_null())
+      result = outcomeOfWaiting(*mount);
+}
+
+json cancelOne(const mounting::WaitingMount& mount, std::chrono::seconds timeout) {
+  const bool wasMounted = mounting::mountTypeAt(mount.mountPoint) == "fuse.trainfs";
+  const auto ended = mounting::cancelWaitingMount(mount, timeout);
+  json result = outcomeOf("cancelled", "");
+  if (ended.errnoOrZero() == ETIMEDOUT)
+    result = outcomeOf("unresponsive", "its helper has not ended yet");
+  else if (!ended)
+    result = outcomeOf("failed", std::strerror(ended.errnoOrZero()));
+  else if (!wasMounted && mounting::mountTypeAt(mount.mountPoint) == "fuse.trainfs")
+    result = outcomeOf("failed", "it has been mounted meanwhile; use umount");
+  result.update({{"mounted_on", mount.mountPoint}, {"source", mount.source}});
+  return result;
+}
+
+int cancelAndReport(const ClientRequest& request) {
+  constexpr const char* kName = "client cancel";
+  if (geteuid() != 0) return failure(kName, "only root can cancel a mount", EPERM);
+  json results = json::array();
+  if (request.paths.empty())
+    for (const auto& mount : mounting::listWaitingMounts())
+      results.push_back(cancelOne(mount, request.timeout));
+  for (const std::string& path : request.paths) {
+    const auto mount = waitingMountOf(path);
+    results.push_back(mount ? cancelOne(*mount, request.timeout)
+                            : outcomeOf("not_found", "no mount is waiting there"));
+    if (!mount) results.back().update({{"mounted_on", path}, {"source", nullptr}});
+  }
+  int status = 0;
+  for (const json& result : results) {
+    const std::string point = result["mounted_on"];
+    if (result["outcome"] != "cancelled")
+      status = failure(kName, point + ": " + result["reason"].get<std::string>(), 1);
+    else if (!request.json)
+      std::printf("%s: cancelled\n", printable(point).c_str());
+  }
+  if (request.json) printJson(results);
+  return status;
+}
+
 int visitAndReport(const ClientRequest& request, bool restarts) {
   if (restarts && geteuid() != 0)
     return failure(kRestartName, "only root can restart a client", EPERM);
@@ -182,6 +239,7 @@ int visitAndReport(const ClientRequest& request, bool restarts) {
     return restarts ? restartOne(client, limit, request) : statusOf(client, limit, request.timeout);
   };
   json results = visitClients(request.paths, request.timeout, visit);
+  if (!restarts) addWaitingMounts(request, results);
   const int exitStatus = (restarts ? reportRestarts : reportStatuses)(request, results);
   if (request.json)
     printJson(results);
@@ -204,29 +262,31 @@ int runClient(int argc, char** argv) {
                              {"json", 0, request.json}};
   auto [exitStatus, words] = readCommandLine(kClient, argc, argv, table);
   if (exitStatus) return *exitStatus;
-  if (words.empty()) return usageError(kClient.name, "give an action: restart or status");
+  if (words.empty()) return usageError(kClient.name, "give an action: restart, status or cancel");
   const std::string action = words[0];
   if (action == "list" || action == "evict")
     return usageError(kClient.name,
                       "for the sessions of all nodes, use 'tfs clients " + action + "'");
-  if (action != "restart" && action != "status")
-    return usageError(kClient.name, "unknown action '" + action + "'; use restart or status");
+  if (action != "restart" && action != "status" && action != "cancel")
+    return usageError(kClient.name,
+                      "unknown action '" + action + "'; use restart, status or cancel");
   request.paths.assign(words.begin() + 1, words.end());
   if (all && !request.paths.empty())
     return usageError(kClient.name, "give --all or mounts, not both");
   const bool restarts = action == "restart";
-  if (restarts && !all && request.paths.empty())
-    return usageError(kClient.name, "give the mounts to restart, or --all");
+  if (action != "status" && !all && request.paths.empty())
+    return usageError(kClient.name, "give the mounts to " + action + ", or --all");
   if (!restarts && request.onlyReplaced)
     return usageError(kClient.name, "--replaced applies only to restart");
-  const auto usual = restarts ? kRestartTimeout : kStatusTimeout;
+  const auto usual = action == "status" ? kStatusTimeout : kRestartTimeout;
   request.timeout = seconds == 0 ? usual : std::chrono::seconds(seconds);
-  return visitAndReport(request, restarts);
+  return action == "cancel" ? cancelAndReport(request) : visitAndReport(request, restarts);
 }
 
 constexpr const char* kClientHelp =
     R"(Usage: tfs client restart [--replaced] [--timeout DURATION] [--json] (--all | MOUNT...)
        tfs client status [--timeout DURATION] [--json] [MOUNT]...
+       tfs client cancel [--timeout DURATION] [--json] (--all | MOUNT...)
 Restarts or describes the client processes of this node. To list or evict the clients of all nodes,
 use 'tfs clients'.
 
@@ -235,14 +295,17 @@ locks and bind mounts stay, and applications see a short pause. If the new progr
 the old one keeps running. It requires root.
 
 status shows the version, the process IDs, the number of restarts and crashes, and whether the
-program has been replaced since the client started (default: all mounts).
+program has been replaced since the client started (default: all mounts). It also shows mounts that
+the MDS refuses, and mounts with the option bg or retry that are still waiting for the servers.
+
+cancel ends the wait of such a mount. It requires root.
 
 MOUNT is a mount point, or any path below one. The exit status is 1 if the command failed for a mount.
 
   -a, --all              every trainfs mount of this mount namespace, once
   -r, --replaced         restart only the clients whose program has been replaced
   -t, --timeout DURATION how long to wait for a client to respond, and for its writes in flight
-                         (default: 30s for restart, 10s for status)
+                         (default: 10s for status, otherwise 30s)
       --json             print JSON, with one object for each mount
 
 Examples:

@@ -128,6 +128,11 @@ std::string ReachedClient::detail(const std::string& feature) const {
   return found == features.end() ? "" : found->second.detail;
 }
 
+bool ReachedClient::lacks(const std::string& feature) const {
+  const auto found = features.find(feature);
+  return found != features.end() && found->second.state == "no";
+}
+
 std::string ReachedClient::whyNotRestartable() const {
   if (isOld()) return "its client is from a release that cannot be restarted";
   return features.at("restartable").state == "yes" ? "" : detail("restartable");

@@ -33,6 +33,7 @@ struct ReachedClient {
   std::map<std::string, FeatureLine> features;
 
   std::string detail(const std::string& feature) const;  // empty if it lacks that feature
+  bool lacks(const std::string& feature) const;          // false if it does not know that feature
   bool isOld() const { return !features.contains("restartable"); }
   std::string whyNotRestartable() const;  // empty if it is restartable
   // "same", "replaced" or "missing". Empty if this process cannot see the client's: it is not root,

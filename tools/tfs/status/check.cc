@@ -1,5 +1,5 @@
 // tfs check: do the servers answer? Of an OST both: does the MDS hear from it, and can this node
-// reach its ports.
+// reach its ports. And can this node's mounts serve a job?
 #include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
@@ -7,14 +7,18 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/survey.h"
+#include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/client/mount_check.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {
 namespace {
+
+constexpr uint64_t kMountCheckSeconds = 30, kMountCheckSecondsMax = 3600;
 
 struct Kinds {
   bool osts = false, mdts = false, mgts = false;
@@ -148,15 +152,59 @@ int reportCheck(const std::string& fsname, const std::vector<Finding>& findings,
   return result;
 }
 
+int failMountCheck(const nlohmann::json& result) {
+  return failure(kCheck.name,
+                 result["path"].get<std::string>() + ": " + result["reason"].get<std::string>(),
+                 result["outcome"] == "unreachable" ? ETIMEDOUT : ENOTCONN);
+}
+
+int runMountCheck(std::vector<std::string> paths, std::chrono::seconds timeout, bool json) {
+  if (paths.empty()) paths = expectedMountPoints(true);
+  const auto results = checkMounts(paths, timeout);
+  if (json) printJson(results);
+  if (paths.empty()) return failure(kCheck.name, "no trainfs file system is mounted", ENODEV);
+  int status = 0;
+  for (const auto& result : results) {
+    if (result["outcome"] == "ready" && !json)
+      std::printf("%s ready.\n", printable(result["path"].get<std::string>()).c_str());
+    if (result["outcome"] == "ready") continue;
+    // ETIMEDOUT says that nothing but the MDS is at fault.
+    if (const int code = failMountCheck(result); status != ENOTCONN) status = code;
+  }
+  return status;
+}
+
+// After the servers have passed. A mount that is hidden, or closed to this user, is no failure here.
+int checkMountsToo(const std::vector<std::string>& paths, std::chrono::seconds timeout) {
+  int status = 0;
+  for (const auto& result : checkMounts(paths.empty() ? expectedMountPoints(false) : paths, timeout)) {
+    const std::string outcome = result["outcome"];
+    if (outcome == "ready" || outcome == "failed" || outcome == "not_mounted") continue;
+    failMountCheck(result);
+    status = ENOTCONN;
+  }
+  return status;
+}
+
 int runCheck(int argc, char** argv) {
   bool json = false;
-  auto [exitStatus, words] = readCommandLine(kCheck, argc, argv, {{"json", 0, json}});
+  uint64_t seconds = kMountCheckSeconds;
+  const auto takeTimeout = [&](const std::string& value) -> std::string {
+    if (parseDuration(value, seconds) && seconds != 0 && seconds <= kMountCheckSecondsMax) return {};
+    return "invalid --timeout '" + value + "': give a duration from 1s to 1h, such as 30s or 5m";
+  };
+  auto [exitStatus, words] =
+      readCommandLine(kCheck, argc, argv, {{"json", 0, json}, {"timeout", 't', takeTimeout}});
   if (exitStatus) return *exitStatus;
   if (words.empty()) return usageError(kCheck.name, "server type must be specified");
+  const std::chrono::seconds timeout(seconds);
+  if (words[0] == "mount" || words[0] == "mounts")
+    return runMountCheck({words.begin() + 1, words.end()}, timeout, json);
+  const bool includesMounts = words[0] == "all";
   Kinds kinds;
   if (!parseKinds(words[0], kinds))
     return usageError(kCheck.name,
-                      "unknown server type '" + words[0] + "'; use osts, mdts, mgts or all");
+                      "unknown server type '" + words[0] + "'; use osts, mdts, mgts, mount or all");
   words.erase(words.begin());
   nlohmann::json all = nlohmann::json::array();
   int result =
@@ -169,11 +217,12 @@ int runCheck(int argc, char** argv) {
         return silent ? unreachable(kCheck.name, mount, status) : code;
       });
   if (json) printJson(all);
-  return result;
+  return result == 0 && includesMounts ? checkMountsToo(words, timeout) : result;
 }
 
 constexpr const char* kCheckHelp =
     R"(Usage: tfs check [--json] {osts|mdts|mgts|all|servers} [PATH]...
+       tfs check [--json] [--timeout DURATION] mount [PATH]...
 Checks that the servers of the file system that contains PATH respond (default: all mounted trainfs
 file systems). An OST is active if it is in contact with the MDS and its data ports accept
 connections from this node. The timeout is 5 seconds for the MDS and 5 for the OSTs. Connections
@@ -181,15 +230,21 @@ that a server has refused at its limit are reported too. The exit status is 0 on
 are active, all MDT replicas are up, and no server has recently refused a connection or a target.
 An OST that has been declared lost is no failure. 'tfs health' checks more, and says what to do.
 
+'mount' checks instead that this node can serve a job at each PATH (default: all mounts, also those
+of /etc/fstab): trainfs is mounted, its client responds, the MDS accepts it, and the directory
+exists. It ignores OSTs and waits for an election, so it suits a job prolog. 'all' includes it.
+
+  -t, --timeout DURATION how long the check of the mounts may take (default: 30s)
       --json             print JSON
 
 Examples:
   tfs check all /mnt/trainfs
   tfs check osts
+  tfs check mount /mnt/trainfs
 )";
 
 }  // namespace
 
-const Command kCheck = {"check", "check that the servers respond", kCheckHelp, runCheck};
+const Command kCheck = {"check", "check that the servers and mounts respond", kCheckHelp, runCheck};
 
 }  // namespace trainfs::tfs
