@@ -37,7 +37,7 @@ needed = {
   'CLI11': '>= 2.1',
   'tomlplusplus': '>= 3.3',
   'nlohmann_json': '>= 3.11',
-  'prometheus-cpp-pull': '>= 1.0',
+  'prometheus-cpp-core': '>= 1.0',
   'libmicrohttpd': '>= 0.9.75',
   'yaml-0.1': '>= 0.2.2',
   'liblz4': '>= 1.9',
@@ -68,10 +68,6 @@ foreach name, version : needed
   endif
   dependencies += {name: found}
 endforeach
-civetweb = cxx.find_library('civetweb', has_headers: 'civetweb.h', required: false) # it has no .pc file
-if not civetweb.found()
-  missing += 'civetweb'
-endif
 if missing.length() > 0
   error('missing: ' + ', '.join(missing) + '. To get them: ' + how_to_get)
 endif

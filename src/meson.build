@@ -55,9 +55,9 @@ lmdb_file_lib = static_library('lmdb_file', 'process/lmdb_file.cc', 'process/lmd
   dependencies: [dependencies['lmdb'], base])
 lmdb_file = declare_dependency(link_with: lmdb_file_lib, include_directories: includes)
 
-metrics_lib = static_library('metrics', 'process/metrics.cc', include_directories: includes,
-  dependencies: [base, dependencies['prometheus-cpp-pull']])
-metrics = declare_dependency(link_with: metrics_lib, dependencies: [base, dependencies['prometheus-cpp-pull']])
+metrics_lib = static_library('metrics', 'process/http_listener.cc', 'process/metrics.cc', include_directories: includes,
+  dependencies: [base, dependencies['prometheus-cpp-core'], dependencies['libmicrohttpd'], dependencies['zlib']])
+metrics = declare_dependency(link_with: metrics_lib, dependencies: [base, dependencies['prometheus-cpp-core']])
 
 host_counters_lib = static_library('host_counters', 'process/host_counters.cc', 'process/network_counters.cc',
   include_directories: includes, dependencies: [base, dependency('threads')])

@@ -7,14 +7,12 @@
 #include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
-#include <algorithm>
 #include <array>
 #include <cstdarg>
 #include <cstdio>
-#include <cstring>
 
 #include "gateway/peer.h"
-#include "trainfs/base/name_resolver.h"
+#include "process/http_listener.h"
 
 namespace trainfs::gateway {
 namespace {
@@ -28,36 +26,15 @@ void setSocketOption(int socket, int level, int option, int value) {
   setsockopt(socket, level, option, &value, sizeof value);
 }
 
-// A name means its IPv4 address if it has one.
-SocketAddress addressToListenOn(const HostPort& at) {
-  if (at.host == "*") {
-    const bool hasV6 = static_cast<bool>(Descriptor(socket(AF_INET6, SOCK_STREAM, 0)));
-    return *numericAddress(hasV6 ? "::" : "0.0.0.0", at.port);
-  }
-  const auto all = resolveAtStartup(at.host);
-  const auto v4 = std::ranges::find(all, AF_INET, [](auto& one) { return one.storage.ss_family; });
-  SocketAddress address = v4 != all.end() ? *v4 : all.at(0);
-  address.setPort(at.port);
-  return address;
-}
-
-Descriptor listeningSocket(const HostPort& at) {
-  const SocketAddress address = addressToListenOn(at);
-  Descriptor result(socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (result) {
-    setSocketOption(*result, SOL_SOCKET, SO_REUSEADDR, 1);
-    setSocketOption(*result, IPPROTO_IPV6, IPV6_V6ONLY, at.host == "*" ? 0 : 1);
-    // Connections inherit these. A host that has crashed is noticed after two minutes.
-    setSocketOption(*result, IPPROTO_TCP, TCP_NODELAY, 1);
-    setSocketOption(*result, SOL_SOCKET, SO_KEEPALIVE, 1);
-    setSocketOption(*result, IPPROTO_TCP, TCP_KEEPIDLE, 60);
-    setSocketOption(*result, IPPROTO_TCP, TCP_KEEPINTVL, 10);
-    setSocketOption(*result, IPPROTO_TCP, TCP_KEEPCNT, 6);
-    if (bind(*result, address.get(), address.bytes) == 0 && listen(*result, kListenBacklog) == 0)
-      return result;
-  }
-  const std::string reason = std::strerror(errno);
-  throw std::runtime_error("cannot listen on " + hostPortText(at) + ": " + reason);
+Descriptor gatewaySocket(const HostPort& at) {
+  Descriptor result = listeningSocket(at, kListenBacklog, true);
+  // Connections inherit these. A host that has crashed is noticed after two minutes.
+  setSocketOption(*result, IPPROTO_TCP, TCP_NODELAY, 1);
+  setSocketOption(*result, SOL_SOCKET, SO_KEEPALIVE, 1);
+  setSocketOption(*result, IPPROTO_TCP, TCP_KEEPIDLE, 60);
+  setSocketOption(*result, IPPROTO_TCP, TCP_KEEPINTVL, 10);
+  setSocketOption(*result, IPPROTO_TCP, TCP_KEEPCNT, 6);
+  return result;
 }
 
 }  // namespace
@@ -150,7 +127,7 @@ struct Listener::Callbacks {
 
 Listener::Listener(const HostPort& at, uint32_t slots, std::chrono::seconds clientTimeout,
                    Handlers handlers)
-    : socket_(listeningSocket(at)),
+    : socket_(gatewaySocket(at)),
       clientTimeout_(clientTimeout),
       handlers_(std::move(handlers)),
       slots_(slots) {

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/loopback_name.h"
 #include "gateway/request.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/values.h"
@@ -40,7 +41,7 @@ std::optional<uint32_t> numericId(const std::string& text) {
 bool namesThisNode(const UserPolicy& policy, const std::string& header) {
   HostPort place;
   if (!parseHostPort(lowerCase(header), 80, place)) return false;
-  return isLoopbackHost(place.host) || place.host == lowerCase(policy.hostName);
+  return isLoopbackInUrl(place.host) || place.host == lowerCase(policy.hostName);
 }
 
 bool isTrusted(const UserPolicy& policy, const Claim& claim) {

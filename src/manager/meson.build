@@ -7,7 +7,7 @@ manager_planning_lib = static_library('manager_planning',
   dependencies: [striping, base])
 manager_planning_dep = declare_dependency(link_with: manager_planning_lib, dependencies: [striping, base])
 
-manager_monitor_needs = [admin, subprocess, metrics, server_process, civetweb, dependency('threads')]
+manager_monitor_needs = [admin, subprocess, metrics, server_process, dependency('threads')]
 manager_monitor_dep = declare_dependency(dependencies: manager_monitor_needs,
   link_with: static_library('manager_monitor', manager_monitor_sources, 'core/stop_signal.cc',
     dependencies: manager_monitor_needs, override_options: unoptimized))

@@ -1,47 +1,48 @@
-// Runs civetweb until it is destroyed. Programs that include this must link civetweb.
+// A small HTTP server for pages that are made in memory: the metrics and the manager's web page. It
+// runs libmicrohttpd on one thread of its own until it is destroyed.
 #pragma once
 
-#include <civetweb.h>
-
 #include <cstdint>
-#include <stdexcept>
+#include <functional>
+#include <map>
+#include <memory>
 #include <string>
-#include <vector>
+
+#include "trainfs/base/descriptor.h"
+#include "trainfs/base/host_port.h"
 
 namespace trainfs {
 
+// The host "*" means all IPv4 and IPv6 addresses, and so does "::" unless `isV6Only`. A name means
+// its IPv4 address if it has one. Throws std::runtime_error if it cannot listen.
+Descriptor listeningSocket(const HostPort& at, int backlog, bool isV6Only);
+
 class HttpListener {
  public:
-  // `options` has civetweb's names and values in turn. The callbacks may run before this returns.
-  // Throws std::runtime_error, whose text begins with `failure`, if it cannot listen.
-  HttpListener(const std::vector<std::string>& options, const mg_callbacks& callbacks, void* owner,
-               const std::string& failure) {
-    std::vector<const char*> words;
-    words.reserve(options.size() + 1);
-    for (const auto& option : options) words.push_back(option.c_str());
-    words.push_back(nullptr);
-    context_ = mg_start(&callbacks, owner, words.data());
-    if (context_ == nullptr)
-      throw std::runtime_error(failure +
-                               ": the port is in use, or the address is not of this node");
-  }
-  ~HttpListener() { mg_stop(context_); }
+  struct Request {
+    std::string method, path;
+    std::function<std::string(const char* name)> header;  // empty if there is none
+  };
+  struct Reply {
+    unsigned status = 200;
+    std::string body;
+    std::map<std::string, std::string> headers = {{"Content-Type", "text/plain; charset=utf-8"}};
+  };
+  // Must not wait. It may run before the constructor returns. An exception becomes status 500.
+  using Handler = std::function<Reply(const Request&)>;
+
+  // `at` is HOST:PORT. Throws std::runtime_error, whose text begins with `purpose`, if it cannot
+  // listen there.
+  HttpListener(const std::string& at, const std::string& purpose, Handler handler);
+  ~HttpListener();
   HttpListener(const HttpListener&) = delete;
   HttpListener& operator=(const HttpListener&) = delete;
 
-  template <typename Owner>
-  static Owner& ownerOf(const mg_connection* connection) {
-    return *static_cast<Owner*>(mg_get_user_data(mg_get_context(connection)));
-  }
-
-  uint16_t port() const {
-    mg_server_port first{};
-    mg_get_server_ports(context_, 1, &first);
-    return first.port;
-  }
+  uint16_t port() const;
 
  private:
-  mg_context* context_ = nullptr;
+  class Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace trainfs

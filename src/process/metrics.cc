@@ -1,37 +1,28 @@
 #include "trainfs/process/metrics.h"
 
-#include <prometheus/collectable.h>
-#include <prometheus/exposer.h>
+#include <prometheus/counter.h>
 #include <prometheus/metric_family.h>
+#include <prometheus/registry.h>
+#include <prometheus/summary.h>
+#include <prometheus/text_serializer.h>
+#include <zlib.h>
 
 #include <algorithm>
 #include <array>
 #include <limits>
-#include <stdexcept>
+#include <optional>
 #include <utility>
 
 #include "base/escape.h"
+#include "process/http_listener.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/logging.h"
-#include "trainfs/base/name_resolver.h"
 
 namespace trainfs {
 
 namespace {
 
 using prometheus::MetricType;
-
-// A connection occupies a thread until its request is there, and those that wait are taken in their
-// order. So a scrape waits for the connections before it, and those are bounded: 129 of them hold
-// 16 threads for 8 s if all of them are silent, and Prometheus waits for 10. (The kernel makes
-// further ones try again.)
-const std::vector<std::string> kCivetwebLimits = {
-    "num_threads",        "16",    //
-    "connection_queue",   "16",    // accepted ones; further ones wait in the backlog
-    "listen_backlog",     "96",    //
-    "request_timeout_ms", "1000",  // for all of a request, and for each standstill of the reply
-    "enable_keep_alive",  "no",    // one request for each connection
-};
 
 // Of a timer's buckets, those whose ends are told: 16 us, 64 us, ... 4.2 s.
 constexpr std::array<size_t, 10> kBoundsTold = {4, 6, 8, 10, 12, 14, 16, 18, 20, 22};
@@ -40,35 +31,24 @@ double seconds(const Timer::Number& nanoseconds) {
   return static_cast<double>(nanoseconds.load(std::memory_order_relaxed)) / 1e9;
 }
 
-class Page final : public prometheus::Collectable {
- public:
-  explicit Page(std::function<std::vector<prometheus::MetricFamily>()> collect)
-      : collect_(std::move(collect)) {}
-  std::vector<prometheus::MetricFamily> Collect() const override { return collect_(); }
-
- private:
-  std::function<std::vector<prometheus::MetricFamily>()> collect_;
-};
-
-// As civetweb has it, which does not know "*".
-std::string listenText(const std::string& at) {
-  HostPort place;
-  parseListenAddress(at, 0, place);
-  if (place.host == "*") return "+" + std::to_string(place.port);
-  // civetweb would resolve a name itself, preferring IPv4, and no signal could end the wait.
-  auto addresses = resolveAtStartup(place.host);
-  auto v4 = std::ranges::find(addresses, AF_INET, [](auto& one) { return one.storage.ss_family; });
-  place.host = (v4 != addresses.end() ? *v4 : addresses[0]).host();
-  return hostPortText(place);
+std::optional<std::string> gzipped(std::string& text) {
+  constexpr int kGzipWindowBits = 15 + 16, kMemoryLevel = 8;
+  z_stream stream{};
+  if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipWindowBits, kMemoryLevel,
+                   Z_DEFAULT_STRATEGY) != Z_OK)
+    return std::nullopt;
+  std::string packed(deflateBound(&stream, text.size()), '\0');
+  stream.next_in = reinterpret_cast<Bytef*>(text.data());
+  stream.avail_in = text.size();
+  stream.next_out = reinterpret_cast<Bytef*>(packed.data());
+  stream.avail_out = packed.size();
+  const bool isComplete = deflate(&stream, Z_FINISH) == Z_STREAM_END;
+  packed.resize(stream.total_out);
+  deflateEnd(&stream);
+  return isComplete ? std::optional(std::move(packed)) : std::nullopt;
 }
 
 }  // namespace
-
-std::vector<std::string> civetwebOptions(const std::string& at) {
-  std::vector<std::string> options = {"listening_ports", listenText(at)};
-  options.insert(options.end(), kCivetwebLimits.begin(), kCivetwebLimits.end());
-  return options;
-}
 
 struct MetricsPage::Families {
   std::map<std::string, prometheus::MetricFamily> byName;
@@ -132,33 +112,64 @@ void MetricsPage::timer(const std::string& name, const std::string& help, const 
 }
 
 struct MetricsEndpoint::Impl {
-  std::shared_ptr<Page> page;
-  prometheus::Exposer exposer;
-};
+  Impl(const std::string& at, std::function<void(MetricsPage&)> fill)
+      : fill(std::move(fill)),
+        listener(at, "metrics", [this](const auto& request) { return answer(request); }) {}
 
-MetricsEndpoint::MetricsEndpoint(const std::string& at, std::function<void(MetricsPage&)> fill) {
-  auto collect = [fill = std::move(fill)] {
+  HttpListener::Reply answer(const HttpListener::Request& request) {
+    if (request.path != "/metrics" && !request.path.starts_with("/metrics/"))
+      return {404, "There is only /metrics.\n"};
+    if (request.method != "GET" && request.method != "HEAD")
+      return {405, "", {{"Allow", "GET, HEAD"}}};
+    const auto begun = std::chrono::steady_clock::now();
     MetricsPage page;
     fill(page);
-    std::vector<prometheus::MetricFamily> families;
+    auto families = own.Collect();
     for (auto& [name, family] : page.families_->byName) families.push_back(std::move(family));
-    return families;
-  };
-  try {
-    impl_.reset(new Impl{std::make_shared<Page>(std::move(collect)),
-                         prometheus::Exposer(civetwebOptions(at))});
-  } catch (const StopRequested&) {
-    throw;
-  } catch (const std::exception& error) {
-    throw std::runtime_error("metrics: cannot listen on " + at + ": " + error.what());
+    HttpListener::Reply reply{200,
+                              prometheus::TextSerializer().Serialize(families),
+                              {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}}};
+    if (request.header("Accept-Encoding").find("gzip") != std::string::npos)
+      if (auto packed = gzipped(reply.body)) {
+        reply.body = std::move(*packed);
+        reply.headers["Content-Encoding"] = "gzip";
+      }
+    scrapes.Increment();
+    sentBytes.Increment(static_cast<double>(reply.body.size()));
+    const auto taken = std::chrono::steady_clock::now() - begun;
+    latencies.Observe(std::chrono::duration<double, std::micro>(taken).count());
+    return reply;
   }
-  impl_->exposer.RegisterCollectable(impl_->page);
-}
+
+  const std::function<void(MetricsPage&)> fill;
+  // The metrics of the endpoint itself, under the names that prometheus-cpp's server gives them.
+  prometheus::Registry own;
+  prometheus::Counter& sentBytes = prometheus::BuildCounter()
+                                       .Name("exposer_transferred_bytes_total")
+                                       .Help("Bytes that scrapes have received.")
+                                       .Register(own)
+                                       .Add({});
+  prometheus::Counter& scrapes = prometheus::BuildCounter()
+                                     .Name("exposer_scrapes_total")
+                                     .Help("Number of scrapes.")
+                                     .Register(own)
+                                     .Add({});
+  prometheus::Summary& latencies =
+      prometheus::BuildSummary()
+          .Name("exposer_request_latencies")
+          .Help("Time to make the page, in microseconds.")
+          .Register(own)
+          .Add({}, prometheus::Summary::Quantiles{{0.5, 0.05}, {0.9, 0.01}, {0.99, 0.001}});
+  HttpListener listener;  // last, because its thread uses the other members
+};
+
+MetricsEndpoint::MetricsEndpoint(const std::string& at, std::function<void(MetricsPage&)> fill)
+    : impl_(std::make_unique<Impl>(at, std::move(fill))) {}
 
 MetricsEndpoint::~MetricsEndpoint() = default;
 
 uint16_t MetricsEndpoint::port() const {
-  return static_cast<uint16_t>(impl_->exposer.GetListeningPorts().front());
+  return impl_->listener.port();
 }
 
 std::unique_ptr<MetricsEndpoint> serveMetrics(const std::string& at,

@@ -1,5 +1,5 @@
 // What a daemon tells Prometheus: an HTTP endpoint, /metrics, whose page is filled when it is asked
-// for. Threads of its own; whoever fills the page may not wait for anything.
+// for. A thread of its own; whoever fills the page may not wait for anything.
 #pragma once
 
 #include <cstdint>
@@ -53,9 +53,6 @@ class MetricsEndpoint {
 // What a daemon does with its option: nothing if it is empty.
 std::unique_ptr<MetricsEndpoint> serveMetrics(const std::string& at,
                                               std::function<void(MetricsPage&)> fill);
-
-// The options of civetweb for a server at HOST:PORT, with the limits of the endpoint.
-std::vector<std::string> civetwebOptions(const std::string& at);
 
 // For options: what is wrong with an address, or an empty string. Empty: no endpoint.
 std::string checkMetricsAddress(const std::string& at);

@@ -1,10 +1,10 @@
 #include "manager/monitor/web_access.h"
 
-#include <arpa/inet.h>
 #include <kj/encoding.h>
 
 #include <algorithm>
 
+#include "base/loopback_name.h"
 #include "base/small_file.h"
 #include "trainfs/base/values.h"
 
@@ -33,11 +33,8 @@ std::string offeredToken(std::string_view authorization) {
 }
 
 bool namesLoopback(std::string_view host) {
-  const size_t end = host.starts_with('[') ? host.find(']') + 1 : host.find(':');
-  const std::string name = lowerCase(host.substr(0, end));
-  in_addr address{};
-  return name == "localhost" || name == "[::1]" ||
-         (name.starts_with("127.") && inet_pton(AF_INET, name.c_str(), &address) == 1);
+  HostPort place;
+  return parseHostPort(lowerCase(host), 80, place) && isLoopbackInUrl(place.host);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Serves the read-only web page over HTTP, on threads of its own.
+// Serves the read-only web page over HTTP, on a thread of its own.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@ namespace trainfs::manager {
 
 class WebServer {
  public:
-  // They run on its threads, and must not wait.
+  // They run on its thread, and must not wait.
   struct Content {
     std::function<std::string()> page, json;
   };
@@ -22,12 +22,11 @@ class WebServer {
   uint16_t port() const { return listener_.port(); }
 
  private:
-  static mg_callbacks callbacks();
-  int answer(mg_connection* connection) const;
+  HttpListener::Reply answer(const HttpListener::Request& request) const;
 
   const std::string token_;
   const Content content_;
-  HttpListener listener_;  // last, because its threads use the other members
+  HttpListener listener_;  // last, because its thread uses the other members
 };
 
 }  // namespace trainfs::manager
