@@ -45,7 +45,8 @@ struct Entrant {
   enum class Phase : uint8_t { kSilent, kTls, kLingering };
 
   Descriptor socket;
-  std::string host, group;
+  std::string host;
+  GateShares::Peer peer;
   Gate::Admitted admitted;
   GateClock::time_point arrival = GateClock::now(), deadline;
   // Since when the gate has waited for the peer. The maximum while the peer waits for the gate.
@@ -112,7 +113,7 @@ struct Gate::State {
   bool takeArrivals();
   void accept(Entrant entrant);
   bool makeSpaceFor(const Entrant& entrant);
-  bool dropIdleSibling(const Entrant& entrant);
+  bool dropIdle(const GateShares::Connections& among, const Entrant& entrant);
   void markReady(Position position);
   void onEvent(Position position);
   void onOpening(Position position, Opening opening);
@@ -185,7 +186,7 @@ void Gate::State::accept(Entrant entrant) {
   const Opening opening = peekOpening(entrant);
   if (opening == Opening::kPlain && keyring->allowsPlain())
     return admit(std::move(entrant), {.link = {.own = keyring->credential()}});
-  entrant.group = addressGroupOf(entrant.host);
+  entrant.peer = shares.peerOf(entrant.host);
   entrant.deadline = entrant.arrival + options.timeout;
   epoll_event event{.events = EPOLLONESHOT, .data = {.u64 = ++lastNumber}};
   if (!makeSpaceFor(entrant) || epoll_ctl(*epoll, EPOLL_CTL_ADD, *entrant.socket, &event) != 0) {
@@ -193,28 +194,37 @@ void Gate::State::accept(Entrant entrant) {
     --pending;
     return;
   }
-  shares.add(entrant.group, lastNumber);
+  shares.add(entrant.peer, lastNumber);
   onOpening(entrants.emplace(lastNumber, std::move(entrant)).first, opening);
 }
 
 // When thousands of clients connect at once, the handshakes in progress must be able to finish. So
-// an address that has no more than its share loses a connection only if that one is slow.
+// a network or address that has no more than its share loses a connection only if that one is slow.
 bool Gate::State::makeSpaceFor(const Entrant& entrant) {
   if (options.pendingMax == 0) return false;
-  const size_t own = shares.connectionsOf(entrant.group).size();
-  if (own >= options.pendingPerAddressMax) return dropIdleSibling(entrant);
+  const auto& own = shares.ofAddress(entrant.peer);
+  if (own.size() >= options.pendingPerAddressMax) return dropIdle(own, entrant);
   if (entrants.size() < options.pendingMax) return true;
-  const auto [most, oldest] = shares.largest();
-  const auto victim = entrants.find(oldest);
-  if (most <= own + 1 && entrant.arrival - victim->second.arrival < options.timeout / 5)
-    return false;
-  drop(victim);
+  const auto& neighbors = shares.ofNetwork(entrant.peer);
+  const auto network = shares.largestNetwork();
+  const auto oldest = entrants.find(network.oldest);
+  if (network.connections > neighbors.size() + 1) {
+    drop(entrants.find(shares.largestAddress(oldest->second.peer).oldest));
+  } else if (!neighbors.empty() &&
+             shares.largestAddress(entrant.peer).connections > own.size() + 1) {
+    drop(entrants.find(shares.largestAddress(entrant.peer).oldest));
+  } else if (entrant.arrival - oldest->second.arrival >= options.timeout / 5) {
+    drop(oldest);
+  } else {
+    return dropIdle(neighbors, entrant);
+  }
   return true;
 }
 
-// Otherwise a user could lock the mount of the same node out with a few idle connections.
-bool Gate::State::dropIdleSibling(const Entrant& entrant) {
-  for (const uint64_t number : shares.connectionsOf(entrant.group)) {
+// Otherwise idle connections would let a user lock out the mount of the same node, and a host the
+// others of its /64.
+bool Gate::State::dropIdle(const GateShares::Connections& among, const Entrant& entrant) {
+  for (const uint64_t number : among) {
     const auto sibling = entrants.find(number);
     if (sibling->second.phase == Entrant::Phase::kTls &&
         sibling->second.idleSince > entrant.arrival - options.timeout / 10)
@@ -227,7 +237,7 @@ bool Gate::State::dropIdleSibling(const Entrant& entrant) {
 
 void Gate::State::markReady(Position position) {
   position->second.idleSince = GateClock::time_point::max();
-  shares.markReady(position->second.group, position->first);
+  shares.markReady(position->second.peer, position->first);
 }
 
 Gate::State::Opening Gate::State::peekOpening(const Entrant& entrant) const {
@@ -288,13 +298,14 @@ void Gate::State::advance(Position position) {
   const Step step = entrant.handshake->step();
   const auto used = threadCpuTime() - before;
   entrant.cpu += used;
-  shares.charge(entrant.group, used);
+  shares.charge(entrant.peer, used);
 
   if (step == Step::kWantRead || step == Step::kWantWrite) {
     entrant.idleSince = GateClock::now();
     watch(position, step == Step::kWantRead ? EPOLLIN : EPOLLOUT);
   } else if (step == Step::kDone) {
     ++authenticated;
+    shares.noteAuthenticated(entrant.peer);
     auto secured = entrant.handshake->take();
     admit(remove(position), std::move(secured));
   } else if (step == Step::kRefused) {
@@ -342,7 +353,7 @@ void Gate::State::turnAway(Entrant& entrant) {
 void Gate::State::drop(Position position) {
   Entrant& entrant = position->second;
   if (entrant.phase != Entrant::Phase::kLingering) turnAway(entrant);
-  shares.chargeFailure(entrant.group, entrant.cpu, GateClock::now());
+  shares.chargeFailure(entrant.peer, entrant.cpu, GateClock::now());
   remove(position);
   --pending;
 }
@@ -358,7 +369,7 @@ void Gate::State::admit(Entrant entrant, Secured secured) {
 
 Entrant Gate::State::remove(Position position) {
   epoll_ctl(*epoll, EPOLL_CTL_DEL, *position->second.socket, nullptr);
-  shares.remove(position->second.group, position->first);
+  shares.remove(position->second.peer, position->first);
   return std::move(entrants.extract(position).mapped());
 }
 

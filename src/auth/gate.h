@@ -21,7 +21,7 @@ class Gate {
     Service service = Service::kRpc;
     // Sent to a peer without a key when keys are required, in the protocol of the port.
     std::string refusalForPlain;
-    // Beyond `pendingMax`, the address with the most pending connections loses its oldest one.
+    // Beyond `pendingMax`, the network with the most pending connections loses one.
     uint32_t pendingMax = 1024, pendingPerAddressMax = 128;
     std::chrono::milliseconds timeout{10'000};
   };

@@ -6,92 +6,152 @@
 #include <array>
 
 namespace trainfs::auth {
+namespace {
 
-std::string addressGroupOf(const std::string& host) {
-  in6_addr address{};
-  if (inet_pton(AF_INET6, host.substr(0, host.find('%')).c_str(), &address) != 1) return host;
+const GateShares::Connections kNoGateConnections;
+
+}  // namespace
+
+template <typename Member>
+void GateShares::Level<Member>::setConnection(Member& member, uint64_t connection, bool isPresent) {
+  Connections& all = member.connections;
+  const auto rank = [&] { return std::pair(-static_cast<int64_t>(all.size()), *all.begin()); };
+  if (!all.empty()) ranks.erase(rank());
+  if (isPresent)
+    all.insert(connection);
+  else
+    all.erase(connection);
+  if (!all.empty()) ranks.insert(rank());
+}
+
+template <typename Member>
+GateShares::Largest GateShares::Level<Member>::largest() const {
+  return {static_cast<size_t>(-ranks.begin()->first), ranks.begin()->second};
+}
+
+template <typename Member>
+void GateShares::Level<Member>::giveTurn(Member& member) {
+  if (!std::exchange(member.hasTurn, true)) turns.push_back(&member);
+}
+
+template <typename Member>
+template <typename HasWork>
+Member* GateShares::Level<Member>::whoseTurn(const HasWork& hasWork) {
+  for (; !turns.empty(); turns.pop_front()) {
+    Member& member = *turns.front();
+    if (!hasWork(member)) {
+      member.hasTurn = false;
+    } else if (member.debt < kQuantum) {
+      return &member;
+    } else {
+      member.debt -= kQuantum;
+      turns.push_back(&member);
+    }
+  }
+  return nullptr;
+}
+
+GateShares::Peer GateShares::peerOf(const std::string& host) const {
+  in6_addr bytes{};
+  if (inet_pton(AF_INET6, host.substr(0, host.find('%')).c_str(), &bytes) != 1) return {host, host};
   std::array<char, INET6_ADDRSTRLEN> text{};
-  if (IN6_IS_ADDR_V4MAPPED(&address))
-    return inet_ntop(AF_INET, &address.s6_addr[12], text.data(), text.size());
-  std::fill_n(&address.s6_addr[8], 8, 0);
-  return inet_ntop(AF_INET6, &address, text.data(), text.size());
+  if (IN6_IS_ADDR_V4MAPPED(&bytes)) {
+    const std::string v4 = inet_ntop(AF_INET, &bytes.s6_addr[12], text.data(), text.size());
+    return {v4, v4};
+  }
+  const std::string address = inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+  std::fill_n(&bytes.s6_addr[8], 8, 0);
+  const std::string prefix = inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+  const bool isKnown = known_.contains(address) || knownBefore_.contains(address);
+  return {prefix + (isKnown ? "/64 known" : "/64"), address};
 }
 
-std::pair<int64_t, uint64_t> GateShares::rankOf(const Group& group) {
-  return {-static_cast<int64_t>(group.connections.size()), *group.connections.begin()};
+void GateShares::noteAuthenticated(const Peer& peer) {
+  if (peer.network == peer.address) return;
+  known_.insert(peer.address);
+  if (known_.size() >= kKnownAddresses) knownBefore_ = std::exchange(known_, {});
 }
 
-bool GateShares::isOverBudget(const Group& group, Time now) {
-  return group.failuresPaidAt > now + kFailureBurst * kFailureShare;
+void GateShares::add(const Peer& peer, uint64_t connection) {
+  Network& network = networks_.members[peer.network];
+  networks_.setConnection(network, connection, true);
+  network.addresses.setConnection(network.addresses.members[peer.address], connection, true);
 }
 
-void GateShares::add(const std::string& name, uint64_t connection) {
-  Group& group = groups_[name];
-  if (!group.connections.empty()) ranks_.erase(rankOf(group));
-  group.connections.insert(connection);
-  ranks_.insert(rankOf(group));
+void GateShares::remove(const Peer& peer, uint64_t connection) {
+  networks_.setConnection(networkOf(peer), connection, false);
+  networkOf(peer).addresses.setConnection(addressOf(peer), connection, false);
+  addressOf(peer).ready.erase(connection);
 }
 
-void GateShares::remove(const std::string& name, uint64_t connection) {
-  Group& group = groups_.at(name);
-  ranks_.erase(rankOf(group));
-  group.connections.erase(connection);
-  group.ready.erase(connection);
-  if (!group.connections.empty()) ranks_.insert(rankOf(group));
+const GateShares::Connections& GateShares::ofAddress(const Peer& peer) const {
+  const auto network = networks_.members.find(peer.network);
+  if (network == networks_.members.end()) return kNoGateConnections;
+  const auto& addresses = network->second.addresses.members;
+  const auto address = addresses.find(peer.address);
+  return address != addresses.end() ? address->second.connections : kNoGateConnections;
 }
 
-const std::set<uint64_t>& GateShares::connectionsOf(const std::string& name) const {
-  static const std::set<uint64_t> none;
-  const auto found = groups_.find(name);
-  return found != groups_.end() ? found->second.connections : none;
+const GateShares::Connections& GateShares::ofNetwork(const Peer& peer) const {
+  const auto network = networks_.members.find(peer.network);
+  return network != networks_.members.end() ? network->second.connections : kNoGateConnections;
 }
 
-std::pair<size_t, uint64_t> GateShares::largest() const {
-  return {static_cast<size_t>(-ranks_.begin()->first), ranks_.begin()->second};
+GateShares::Largest GateShares::largestNetwork() const {
+  return networks_.largest();
 }
 
-void GateShares::giveTurn(Group& group) {
-  if (!group.ready.empty() && !std::exchange(group.hasTurn, true)) turns_.push_back(&group);
+GateShares::Largest GateShares::largestAddress(const Peer& peer) const {
+  return networks_.members.at(peer.network).addresses.largest();
 }
 
-void GateShares::markReady(const std::string& name, uint64_t connection) {
-  Group& group = groups_.at(name);
-  group.ready.insert(connection);
-  giveTurn(group);
+void GateShares::markReady(const Peer& peer, uint64_t connection) {
+  addressOf(peer).ready.insert(connection);
+  networkOf(peer).addresses.giveTurn(addressOf(peer));
+  networks_.giveTurn(networkOf(peer));
 }
 
 std::optional<uint64_t> GateShares::takeReady(Time now) {
-  while (!turns_.empty()) {
-    Group& group = *turns_.front();
-    if (group.ready.empty() || isOverBudget(group, now)) {
-      group.hasTurn = false;
-    } else if (group.debt < kQuantum) {
-      return group.ready.extract(group.ready.begin()).value();
-    } else {
-      group.debt -= kQuantum;
-      turns_.push_back(&group);
-    }
-    turns_.pop_front();
-  }
-  return std::nullopt;
+  const auto mayRun = [now](const Address& address) {
+    return !address.ready.empty() && address.failuresPaidAt <= now + kFailureBurst * kFailureShare;
+  };
+  Address* next = nullptr;
+  const auto hasWork = [&](Network& network) {
+    next = network.addresses.whoseTurn(mayRun);
+    return next != nullptr;
+  };
+  if (networks_.whoseTurn(hasWork) == nullptr) return std::nullopt;
+  return next->ready.extract(next->ready.begin()).value();
 }
 
-void GateShares::charge(const std::string& name, Cpu used) {
-  groups_.at(name).debt += used;
+void GateShares::charge(const Peer& peer, Cpu used) {
+  networkOf(peer).debt += used;
+  addressOf(peer).debt += used;
 }
 
-void GateShares::chargeFailure(const std::string& name, Cpu wasted, Time now) {
-  Group& group = groups_.at(name);
-  group.failuresPaidAt = std::max(group.failuresPaidAt, now) + wasted * kFailureShare;
+void GateShares::chargeFailure(const Peer& peer, Cpu wasted, Time now) {
+  Address& address = addressOf(peer);
+  address.failuresPaidAt = std::max(address.failuresPaidAt, now) + wasted * kFailureShare;
 }
 
 // An idle address stays for kFailureShare times the CPU time that it wasted, which limits the
-// table.
+// table. It does not wait for its turn to go: a network can bring new addresses faster than that.
 void GateShares::tick(Time now) {
-  for (auto& [name, group] : groups_) giveTurn(group);
-  std::erase_if(groups_, [&](const auto& entry) {
-    const Group& group = entry.second;
-    return group.connections.empty() && !group.hasTurn && group.failuresPaidAt <= now;
+  for (auto& [name, network] : networks_.members) {
+    auto& addresses = network.addresses;
+    std::erase_if(addresses.turns, [](Address* address) {
+      address->hasTurn = !address->ready.empty();
+      return !address->hasTurn;
+    });
+    for (auto& [host, address] : addresses.members)
+      if (!address.ready.empty()) addresses.giveTurn(address);
+    if (!addresses.turns.empty()) networks_.giveTurn(network);
+    std::erase_if(addresses.members, [&](const auto& entry) {
+      return entry.second.connections.empty() && entry.second.failuresPaidAt <= now;
+    });
+  }
+  std::erase_if(networks_.members, [](const auto& entry) {
+    return entry.second.addresses.members.empty() && !entry.second.hasTurn;
   });
 }
 

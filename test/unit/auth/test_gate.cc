@@ -115,7 +115,7 @@ TEST_CASE("a plain loan request may start like a TLS record") {
 TEST_CASE("unfinished handshakes of one address keep no other address out") {
   Server server({.pendingMax = 6, .pendingPerAddressMax = 4, .timeout = 600s});
   std::vector<Descriptor> stalled;
-  for (int i = 0; i < 4; ++i) stalled.push_back(server.dial("fd00::" + std::to_string(i), "\x16"));
+  for (int i = 0; i < 4; ++i) stalled.push_back(server.dial("fd00::99", "\x16"));
   CHECK(readToEnd(server.dial("fd00::99")) == kBusy);
   CHECK(server.authenticate("fd00::99") == Step::kFailed);
 
@@ -124,6 +124,60 @@ TEST_CASE("unfinished handshakes of one address keep no other address out") {
   readToEnd(stalled.front());
   server.takeAdmitted();
   CHECK(server.gate.counts().pending == 5);
+}
+
+TEST_CASE("each host of a /64 has its own limit") {
+  Server server({.pendingMax = 12, .pendingPerAddressMax = 4, .timeout = 600s});
+  std::vector<Descriptor> stalled;
+  for (int i = 0; i < 12; ++i)
+    stalled.push_back(server.dial("fd00::" + std::to_string(i % 3), "\x16"));
+  CHECK(server.authenticate("fd00::99") == Step::kDone);
+  CHECK(server.gate.counts().dropped == 1);
+}
+
+TEST_CASE("a host with many addresses of a /64 keeps no other host out") {
+  Server server({.pendingMax = 8, .pendingPerAddressMax = 4, .timeout = 600s});
+  REQUIRE(server.authenticate("fd00::1") == Step::kDone);
+  server.takeAdmitted();
+  std::string first = "\x16", host = "fd00::1";
+  SECTION("one that has authenticated before") {}
+  SECTION("one of another network") {
+    host = "fd00:0:0:1::1";
+  }
+  SECTION("a new one of the same /64, if the connections are silent") {
+    first = "";
+    host = "fd00::2";
+  }
+  std::vector<Descriptor> stalled;
+  for (int i = 0; i < 20; ++i)
+    stalled.push_back(server.dial("fd00::bad:" + std::to_string(i), first));
+  CHECK(server.authenticate(host) == Step::kDone);
+}
+
+TEST_CASE("many addresses of a /64 get one share of the CPU, and their failures pause no other") {
+  GateShares shares;
+  const GateShares::Time start{1h};
+  shares.noteAuthenticated(shares.peerOf("fd00::1"));
+  std::vector<GateShares::Peer> peers;
+  for (uint64_t i = 0; i < 400; ++i) {
+    peers.push_back(shares.peerOf(i % 2 == 0 ? "fd00::1" : "fd00::bad:" + std::to_string(i)));
+    shares.add(peers[i], i);
+    shares.markReady(peers[i], i);
+  }
+  int known = 0;
+  for (int i = 0; i < 100; ++i) {
+    const uint64_t next = *shares.takeReady(start);
+    shares.charge(peers[next], 1ms);
+    known += next % 2 == 0 ? 1 : 0;
+  }
+  CHECK(known == 50);
+  for (uint64_t i = 0; i < 399; ++i) shares.chargeFailure(peers[i], 2s, start);
+  CHECK(shares.takeReady(start) == 399);
+  CHECK_FALSE(shares.takeReady(start));
+
+  for (size_t i = 0; i < 2 * GateShares::kKnownAddresses; ++i)
+    shares.noteAuthenticated({"network", std::to_string(i)});
+  CHECK(shares.peerOf("fd00::1").network == peers[1].network);
 }
 
 TEST_CASE("silent connections do not keep their own address out") {
@@ -179,11 +233,15 @@ TEST_CASE("a crowd gets through a small gate by retrying") {
 }
 
 TEST_CASE("addresses share the CPU equally, and failures make an address pause") {
-  CHECK(addressGroupOf("::ffff:10.0.0.1") == "10.0.0.1");
-  CHECK(addressGroupOf("fe80::1%eth0") == addressGroupOf("fe80::2"));
   GateShares shares;
+  CHECK(shares.peerOf("::ffff:10.0.0.1").network == "10.0.0.1");
+  CHECK(shares.peerOf("fe80::1%eth0").network == shares.peerOf("fe80::2").network);
   const GateShares::Time start{1h};
-  const std::array<std::string, 2> names = {"costly", "cheap"};
+  std::array names = {shares.peerOf("10.0.0.1"), shares.peerOf("10.0.0.2")};
+  SECTION("in different networks") {}
+  SECTION("in one /64") {
+    names = {shares.peerOf("fd00::1"), shares.peerOf("fd00::2")};
+  }
   const std::array<GateShares::Cpu, 2> costs = {10ms, 500us};
   for (uint64_t i = 0; i < 2000; ++i) {
     shares.add(names[i % 2], i);
@@ -197,7 +255,7 @@ TEST_CASE("addresses share the CPU equally, and failures make an address pause")
   }
   CHECK(std::chrono::abs(used[0] - used[1]) <= 11ms);
 
-  shares.chargeFailure("costly", GateShares::kFailureBurst + 100ms, start);
+  shares.chargeFailure(names[0], GateShares::kFailureBurst + 100ms, start);
   while (const auto next = shares.takeReady(start + 1s)) REQUIRE(*next % 2 == 1);
   shares.tick(start + 2s);
   CHECK(shares.takeReady(start + 2s).has_value());
