@@ -84,6 +84,7 @@ bool isLoopbackHost(const std::string& host) {
 
 std::string checkReachableHost(const std::string& text) {
   bool right = text.empty() || ((isHost(text) || isV6(text)) && !isAnyHost(text));
+  if (text.starts_with('[')) return "must be a name or an address, without a port or brackets";
   return right ? "" : "must be the name or address of a single host, without a port";
 }
 

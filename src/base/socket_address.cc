@@ -8,6 +8,8 @@
 #include <cstring>
 #include <system_error>
 
+#include "trainfs/base/host_port.h"
+
 namespace trainfs {
 
 namespace {
@@ -56,7 +58,9 @@ std::optional<SocketAddress> numericAddress(const std::string& host, uint16_t po
 }
 
 Resolution lookUpHost(const std::string& host) {
-  return addressesOf(host, AI_ADDRCONFIG);
+  auto result = addressesOf(host, AI_ADDRCONFIG);
+  // That flag ignores the loopback interface, so it hides 127.0.0.1 on a node with only IPv6.
+  return result.addresses.empty() && isLoopbackHost(host) ? addressesOf(host, 0) : result;
 }
 
 }  // namespace trainfs

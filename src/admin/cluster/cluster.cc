@@ -211,7 +211,7 @@ std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all) {
   std::map<uint32_t, std::string> reasons;
   for (const DataPort& port : all)
     if (auto& answer = answers[places.at({port.host, port.port})]; !answer.empty())
-      reasons.try_emplace(port.ost, port.host + ":" + std::to_string(port.port) + ": " + answer);
+      reasons.try_emplace(port.ost, hostPortText({port.host, port.port}) + ": " + answer);
   return reasons;
 }
 

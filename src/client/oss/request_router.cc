@@ -10,6 +10,7 @@
 #include "client/oss/connection/oss_connection.h"
 #include "client/oss/data_worker.h"
 #include "protocol/identify.h"
+#include "trainfs/base/host_port.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::client {
@@ -106,7 +107,7 @@ std::shared_ptr<OssLinks> RequestRouter::linksOf(const Endpoint& endpoint) {
 
 void RequestRouter::probeLinks(const OssAddress& address, TimePoint now) {
   for (OssLinks::Link link : address.links->takeDueProbes(now)) {
-    auto name = fmt::format("probe of the OSS at {}:{}", address.host, address.tcpPort);
+    auto name = fmt::format("probe of the OSS at {}", hostPortText({address.host, address.tcpPort}));
     std::make_shared<OssConnection>(anyWorker(link), *this, address, std::move(name), 0, 0)
         ->probe(link);
   }
@@ -144,7 +145,7 @@ std::shared_ptr<OssConnection> RequestRouter::connectionTo(const OssAddress& add
                                                            DataWorker& worker,
                                                            const ChannelKey& key) {
   auto create = [&](const std::string& server, uint32_t window) {
-    auto name = fmt::format("{} at {}:{} lane {}", server, address.host, address.tcpPort, key.lane);
+    auto name = fmt::format("{} at {} lane {}", server, hostPortText({address.host, address.tcpPort}), key.lane);
     return std::make_shared<OssConnection>(worker, *this, address, std::move(name), window,
                                            key.lane);
   };

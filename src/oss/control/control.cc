@@ -465,7 +465,8 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   links_.at(own.mdt).checks->clearCache();
   ost.grantEras[own.mdt].registered(response.getGrantEra());
   leaseOf(own).begin(endOfLease(own, sent));
-  spdlog::info("serving {} on {}:{}{}", ost.name, host, portList(config_.ports), ofMdt(own.mdt));
+  const auto shown = host.find(':') == std::string::npos ? host : "[" + host + "]";
+  spdlog::info("serving {} on {}:{}{}", ost.name, shown, portList(config_.ports), ofMdt(own.mdt));
   co_return 0;
 }
 

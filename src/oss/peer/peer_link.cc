@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "oss/loop/socket_writer.h"
+#include "trainfs/base/host_port.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/protocol/bulk.h"
@@ -140,7 +141,7 @@ Task<> PeerLink::run() {
       co_await sendOver_;
     }
     if (!reader.error().empty())
-      spdlog::debug("connection to the OSS at {}:{}: {}", target_.host, target_.port,
+      spdlog::debug("connection to the OSS at {}: {}", hostPortText({target_.host, target_.port}),
                     reader.error());
   }
   close(ECONNRESET);
@@ -181,7 +182,7 @@ Task<auth::Handshake::Step> PeerLink::authenticate() {
   if (step == Step::kRefused) refusal_ = handshake.error();
   peerIsBusy_ = handshake.isPeerBusy();
   if (step == Step::kFailed)
-    spdlog::debug("connection to the OSS at {}:{}: {}", target_.host, target_.port,
+    spdlog::debug("connection to the OSS at {}: {}", hostPortText({target_.host, target_.port}),
                   handshake.error());
   heard_ |= step != Step::kFailed;
   co_return step;

@@ -58,7 +58,7 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::findLeader(Open open, OnFailure 
     const bool isEarly = timer_.now() - begun < kRetryDelayMax;
     bool quiet = false, timedOut = false;
     for (auto& server : candidates()) {
-      const auto name = fmt::format("{}:{}: ", server.host, server.port);
+      const auto name = hostPortText(server) + ": ";
       std::string reason;
       bool leads = false;
       try {

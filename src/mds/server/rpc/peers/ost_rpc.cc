@@ -374,8 +374,8 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
     co_return refuse(
         EBUSY,
         fmt::format(
-            "{} may still be served at {}:{}; two copies of a target must not run at the same time",
-            ostName(core->leader.fsname, record.index), there.host, there.ports[0]));
+            "{} may still be served at {}; two copies of a target must not run at the same time",
+            ostName(core->leader.fsname, record.index), hostPortText({there.host, there.ports[0]})));
   }
   const ChainService::Arrival arrival(core->cluster.chains, record.index);
   auto preparing = core->cluster.chains.prepare(op);
