@@ -14,6 +14,7 @@
 #include "manager/backup_schedule.h"
 #include "manager/core/lease_loop.h"
 #include "manager/core/source.h"
+#include "manager/monitor/alert_sender.h"
 #include "manager/monitor/monitor.h"
 #include "manager/snapshot_policy.h"
 #include "trainfs/base/config.h"
@@ -102,6 +103,9 @@ int serve(ServerProcess& process, const Config& config) {
     spdlog::critical("source {}", wrong);
     return kExitUsage;
   }
+  const std::string name = config.name.empty() ? ownHostName() : config.name;
+  if (config.monitor.alerts.isTest)
+    return sendTestAlerts(config.monitor.alerts, source.fsname, name);
   auto keyring = std::make_shared<auth::Keyring>(auth::Keyring::Options{
       .fsname = source.fsname, .file = config.key, .use = auth::Keyring::Use::kAdmin});
   if (!keyring->credential() && !mayBindReservedPort())
@@ -111,7 +115,6 @@ int serve(ServerProcess& process, const Config& config) {
   ServerDirectory directory(source.fsname, source.servers, keyring);
   Counters counters;
   StopSignal stop;
-  const std::string name = config.name.empty() ? ownHostName() : config.name;
   Monitor monitor(config.monitor, {config.source, name, keyring, counters, stop});
   const auto metrics = serveMetrics(config.metricsListen, [&](MetricsPage& page) {
     fillMetrics(page, counters);
@@ -156,7 +159,8 @@ int main(int argc, char** argv) {
   trainfs::manager::declare(options, config);
   options.addExamples(
       "  trainfs-manager --source=mds1,mds2,mds3:/trainfs\n"
-      "  trainfs-manager --check-config --config=/etc/trainfs/manager.toml\n");
+      "  trainfs-manager --check-config --config=/etc/trainfs/manager.toml\n"
+      "  trainfs-manager --test-alerts --config=/etc/trainfs/manager.toml\n");
   return trainfs::runServer(options, argc, argv, [&](trainfs::ServerProcess& process) {
     return trainfs::manager::serve(process, config);
   });

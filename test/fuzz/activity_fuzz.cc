@@ -7,6 +7,7 @@
 
 #include "activity/wire.h"
 #include "client/activity/job_lookup.h"
+#include "manager/monitor/alert_delivery.h"
 #include "manager/monitor/web_access.h"
 #include "mds/server/activity/activity_table.h"
 #include "mds/server/activity/limit_shares.h"
@@ -55,6 +56,9 @@ void useText(const std::string& input) {
               .cpuBusy.value_or(0) <= 1);
   manager::checkWebAccess("", first, "");
   manager::checkWebAccess("0123456789abcdef", "", input);
+  const manager::AlertReceiver receiver{.destination = "http://" + second + "/s3cret"};
+  require(manager::judgeResponse(receiver, input).reply.size() < 1000);
+  require(manager::judgeResponse(receiver, "HTTP/1.1 " + first).reply.size() < 1000);
   tfs::withoutSecrets(input);
 }
 

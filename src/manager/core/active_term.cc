@@ -4,6 +4,7 @@
 #include <exception>
 #include <utility>
 
+#include "activity/alert_parameters.h"
 #include "backup/snapshot_schedules.h"
 #include "protocol/status/pages.h"
 #include "trainfs/base/exception_words.h"
@@ -75,7 +76,9 @@ void ActiveTerm::configure(const ClusterConfig& config) {
   // Schedules record their status often, and a policy that is woken scans all files again.
   auto settings = config;
   settings.version = 0;
-  std::erase_if(settings.parameters, backup::isRunStatus);
+  std::erase_if(settings.parameters, [](const Parameter& each) {
+    return backup::isRunStatus(each) || activity::isAlertParameter(each.name);
+  });
   if (settings_ == settings) return;
   settings_ = std::move(settings);
   const std::lock_guard lock(mutex_);

@@ -1,61 +1,54 @@
-// Delivers alerts to one webhook or command, on a thread of its own, so that a destination that
-// hangs delays no other. Thread-safe.
+// Delivers alerts to one receiver, on a thread of its own, so that a receiver that hangs delays no
+// other. Thread-safe.
 #pragma once
 
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
-#include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 
+#include "manager/monitor/alert_delivery.h"
 #include "manager/monitor/alert_policy.h"
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::manager {
 
-// For options: what is wrong with the URL, or an empty string.
-std::string checkWebhook(const std::string& url);
-
-// The JSON object that a destination gets. Pure.
-std::string alertJson(const std::string& fsname, const std::string& manager, const Alert& alert,
-                      std::chrono::system_clock::time_point now);
-
 class AlertChannel {
  public:
-  static constexpr std::chrono::seconds kTimeout{30};
-
-  enum class Kind : uint8_t { kWebhook, kCommand };
-  struct Options {
-    Kind kind = Kind::kWebhook;
-    std::string destination;  // a URL, or a line for sh(1); either may be secret
-    std::string label;        // for logs and metrics
-    std::string fsname, manager;
-    std::chrono::seconds interval{60};
-  };
-
   // Throws std::runtime_error if curl is needed and missing.
-  explicit AlertChannel(Options options);
-  ~AlertChannel();
+  AlertChannel(AlertReceiver receiver, AlertOrigin origin, std::chrono::seconds interval);
+  ~AlertChannel() { stop(); }
   AlertChannel(const AlertChannel&) = delete;
   AlertChannel& operator=(const AlertChannel&) = delete;
 
-  void observe(const Alert::Findings& findings, bool isStandby);
+  // See AlertPolicy. It returns what is to be recorded. No alert starts until release().
+  AlertRecord observe(const Alert::Findings& findings, bool isStandby,
+                      const std::optional<AlertRecord>& record);
+  void release();
+  // Ends a delivery in flight. Only the owner's thread may call it.
+  void stop();
 
-  const std::string& label() const { return options_.label; }
-  uint64_t sent() const { return sent_; }
-  uint64_t failures() const { return failures_; }
+  struct Status {
+    uint64_t sent = 0, failures = 0;
+    std::string failure;  // of the last attempt
+  };
+  Status status() const;
+  const AlertReceiver& receiver() const { return receiver_; }
 
  private:
   void run();
-  std::string deliver(const Alert& alert);  // returns why it has failed
+  void note(const Alert& alert, const Delivery& delivery) REQUIRES(mutex_);
 
-  const Options options_;
-  const std::string program_;
-  std::atomic<uint64_t> sent_ = 0, failures_ = 0;
+  const AlertReceiver receiver_;
+  const AlertOrigin origin_;
   std::atomic<bool> isStopping_ = false;
-  std::mutex mutex_;
+  mutable Mutex mutex_;
   std::condition_variable changed_;
-  AlertPolicy policy_;
+  AlertPolicy policy_ GUARDED_BY(mutex_);
+  Status status_ GUARDED_BY(mutex_);
+  bool isHeld_ GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 

@@ -11,7 +11,7 @@
 #include "admin/services/manager_client.h"
 #include "auth/keyring.h"
 #include "manager/core/counters.h"
-#include "manager/monitor/alert_channel.h"
+#include "manager/monitor/alert_sender.h"
 #include "manager/monitor/health_metrics.h"
 #include "manager/monitor/status_page.h"
 #include "manager/monitor/web_access.h"
@@ -25,7 +25,6 @@ namespace trainfs::manager {
 namespace {
 
 constexpr const char* kDefaultWebListen = "127.0.0.1:7170";
-constexpr size_t kWebhooksMax = 8;
 constexpr std::chrono::seconds kProbeEvery{60};
 constexpr std::chrono::minutes kClocksEvery{10};
 constexpr Milliseconds kFinishWait{300};
@@ -52,20 +51,18 @@ void MonitorConfig::declare(ProgramOptions& options) {
                 const auto wrong = path.empty() ? "" : readWebToken(path, token);
                 return wrong.empty() ? "" : "must name a file with a token: " + wrong;
               });
-  options.add("alert-webhook", webhooks,
-              "post each change of health to this URL as JSON; may be repeated", checkWebhook);
-  options.add("alert-command", alertCommand,
-              "run this shell command for each change of health, with JSON as its input");
-  options.add("alert-interval", alertSeconds,
-              "after a burst of 4 alerts, the least time between two", 1, 86400,
-              ValueUnit::kSeconds);
+  alerts.declare(options);
   options.add("check-interval", checkSeconds, "time between checks of the health and the load", 1,
               300, ValueUnit::kSeconds);
   options.checkTogether([this] { return check(); });
 }
 
 std::string MonitorConfig::check() const {
-  if (webhooks.size() > kWebhooksMax) return "alert-webhook takes at most 8 URLs";
+  try {
+    alerts.receivers();
+  } catch (const std::runtime_error& error) {
+    return error.what();
+  }
   HostPort place;
   if (webListen.empty() || isWebOff(webListen) || !webTokenFile.empty() ||
       (parseListenAddress(webListen, 0, place) && isLoopbackHost(place.host)))
@@ -79,18 +76,10 @@ class Monitor::Impl {
   Impl(const MonitorConfig& config, Parts parts)
       : parts_(std::move(parts)),
         source_(tfs::mountFrom(parts_.source)),
-        interval_(config.checkSeconds) {
-    const auto addChannel = [&](AlertChannel::Kind kind, const std::string& destination,
-                                std::string label) {
-      channels_.push_back(std::make_unique<AlertChannel>(
-          AlertChannel::Options{kind, destination, std::move(label), source_.fsname,
-                                parts_.managerName, std::chrono::seconds(config.alertSeconds)}));
-    };
-    for (const auto& url : config.webhooks)
-      addChannel(AlertChannel::Kind::kWebhook, url,
-                 fmt::format("webhook {}", channels_.size() + 1));
-    if (!config.alertCommand.empty())
-      addChannel(AlertChannel::Kind::kCommand, config.alertCommand, "command");
+        interval_(config.checkSeconds),
+        alerts_(config.alerts, source_.fsname, parts_.managerName) {
+    // Without a reading, the first check would resolve an open alert about a clock.
+    if (alerts_.hasReceivers()) nextClockCheck_ = Clock::now();
     if (!isWebOff(config.webListen)) serveWeb(config);
   }
 
@@ -101,20 +90,11 @@ class Monitor::Impl {
 
   void fillMetrics(MetricsPage& page) const {
     fillHealthMetrics(page, source_.fsname, state_.view());
-    const std::lock_guard lock(channelsMutex_);
-    for (const auto& channel : channels_) {
-      const MetricsPage::Labels labels = {{"destination", channel->label()}};
-      page.counter("trainfs_manager_alerts_total", "Alerts that were delivered", labels,
-                   channel->sent());
-      page.counter("trainfs_manager_alert_failures_total",
-                   "Attempts to deliver an alert that failed", labels, channel->failures());
-    }
+    alerts_.fillMetrics(page);
   }
 
   bool finish() {
-    std::unique_lock lock(channelsMutex_);
-    channels_.clear();  // which ends their commands
-    lock.unlock();
+    alerts_.stop();
     const auto deadline = Clock::now() + kFinishWait;
     return std::ranges::all_of(loops_, [deadline](const auto& loop) {
       return loop.wait_until(deadline) == std::future_status::ready;
@@ -213,9 +193,8 @@ class Monitor::Impl {
     health.at = WallClock::now();
     const bool isStandby = !parts_.counters.active && health.managers &&
                            (!health.managers->active.empty() || health.managers->electing);
-    std::unique_lock lock(channelsMutex_);
-    for (const auto& channel : channels_) channel->observe(health.report.findings, isStandby);
-    lock.unlock();
+    if (!parts_.stop.isRaised()) alerts_.observe(mount, health.report, isStandby);
+    for (auto& failure : alerts_.failures()) health.report.findings.push_back(std::move(failure));
     state_.setHealth(std::move(health));
     return interval_;
   }
@@ -236,8 +215,7 @@ class Monitor::Impl {
   const tfs::Mount source_;
   const std::chrono::seconds interval_;
   WatchedState state_;
-  mutable std::mutex channelsMutex_;
-  std::vector<std::unique_ptr<AlertChannel>> channels_;
+  AlertSender alerts_;
   std::unique_ptr<WebServer> web_;
   // Of the two loops.
   std::map<uint32_t, std::string> unreachable_;

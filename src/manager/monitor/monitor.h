@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "manager/core/stop_signal.h"
+#include "manager/monitor/alert_receiver.h"
 
 namespace trainfs {
 class MetricsPage;
@@ -23,9 +23,8 @@ class Counters;
 
 struct MonitorConfig {
   std::string webListen, webTokenFile;
-  std::vector<std::string> webhooks;
-  std::string alertCommand;
-  uint32_t checkSeconds = 5, alertSeconds = 60;
+  AlertConfig alerts;
+  uint32_t checkSeconds = 5;
 
   void declare(ProgramOptions& options);
   // What does not go together, or an empty string.

@@ -41,3 +41,12 @@ minicluster start mds0
 until_true 60 holds "j[-1]['state'] == 'healthy'" alerts
 
 refused 2 "http:// or https://" "$build/src/manager/trainfs-manager" --source="$(cluster_source)" --alert-webhook=file:///etc/passwd
+
+# An error names the option, and never the secret.
+check() { "$build/src/manager/trainfs-manager" --source="$(cluster_source)" --check-config "$@"; }
+echo TOPSECRET >"$WORK/secret"
+for option in webhook=ftp://TOPSECRET webhook=http://::1:80/TOPSECRET slack-file=https://localhost/TOPSECRET \
+  "slack-file=$WORK/secret" pagerduty-file=TOPSECRET "pagerduty-file=$WORK/secret" alertmanager=http://a:TOPSECRET@localhost; do
+  refused 2 "alert-${option%%=*}" check "--alert-$option"
+  ! grep TOPSECRET <(check "--alert-$option" 2>&1) || fail "the error has the secret"
+done

@@ -59,7 +59,7 @@ done
 
 # A key of the configuration file is the name of a flag.
 for program in src/mds/trainfs-mds src/oss/trainfs-oss src/manager/trainfs-manager src/gateway/trainfs-gateway tools/mkfs.trainfs; do
-  keys=$("$build/$program" --help | sed -nE 's/^  (-n,)?--([a-z][a-z-]*).*/\2/p' | grep -vxE 'help|version|config|check-config|mount-only|mount-wait')
+  keys=$("$build/$program" --help | sed -nE 's/^  (-n,)?--([a-z][a-z-]*).*/\2/p' | grep -vxE 'help|version|config|check-config|test-alerts|mount-only|mount-wait')
   [ -n "$keys" ] || complain "${program##*/} --help lists no flag"
   for key in $keys; do
     plain trainfs.conf.5 | grep -qE "^\.B[R]? $key( |$)" || complain "trainfs.conf.5 has no key $key of ${program##*/}"

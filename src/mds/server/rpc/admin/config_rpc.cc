@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "activity/alert_parameters.h"
 #include "activity/limit_rules.h"
 #include "backup/snapshot_schedules.h"
 #include "backup/status.h"
@@ -70,10 +71,13 @@ class ConfigRpc final : public LeaderRpc<rpc::ConfigKeeper> {
         return wrong.empty() ? Refusal{} : Refusal{EINVAL, std::move(wrong)};
       }
       const bool isStatus = backup::isStatusParameter(name);
-      if (!isStatus && !activity::isLimitParameter(name))
+      const bool isAlert = activity::isAlertParameter(name);
+      if (!isStatus && !isAlert && !activity::isLimitParameter(name))
         return mds::setParameter(config, name, value);
       std::string wrong;
-      if (value)
+      if (value && isAlert)
+        wrong = activity::checkAlertParameter(config, name);
+      else if (value)
         wrong = isStatus ? backup::checkStatusParameter(config, name)
                          : activity::checkLimitParameter(config, name, *value);
       if (!wrong.empty()) return {EINVAL, std::move(wrong)};

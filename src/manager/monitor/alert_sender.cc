@@ -1,0 +1,161 @@
+#include "manager/monitor/alert_sender.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <future>
+#include <utility>
+
+#include "activity/alert_parameters.h"
+#include "admin/services/config_client.h"
+#include "trainfs/base/name_resolver.h"
+#include "trainfs/process/metrics.h"
+
+namespace trainfs::manager {
+namespace {
+
+constexpr const char* kUndeliveredKind = "alerts_undelivered";
+constexpr std::chrono::seconds kStoreRetry{30};
+
+std::string recordPrefixOf(const AlertReceiver& receiver) {
+  std::string prefix = std::string(activity::kAlertParameterPrefix) + receiver.label + ".";
+  std::erase(prefix, ' ');
+  return prefix;
+}
+
+AlertRecord recordIn(const ClusterConfig& config, const AlertReceiver& receiver) {
+  const std::string prefix = recordPrefixOf(receiver);
+  AlertRecord record;
+  for (const auto& parameter : config.parameters)
+    if (parameter.name.starts_with(prefix))
+      record[parameter.name.substr(prefix.size())] = parameter.value;
+  return record;
+}
+
+AlertOrigin originFor(const AlertReceiver& receiver, const AlertConfig& config,
+                      const std::string& fsname, const std::string& manager) {
+  return {receiver.isGeneric() || config.name.empty() ? fsname : config.name, manager,
+          std::chrono::system_clock::now()};
+}
+
+// Notices do not page, and a receiver is not told of its own failure.
+Alert::Findings findingsFor(const AlertReceiver& receiver, Alert::Findings findings) {
+  std::erase_if(findings, [&](const auto& finding) {
+    return (receiver.kind == AlertReceiver::Kind::kPagerDuty &&
+            finding.severity == tfs::Severity::kNotice) ||
+           (finding.kind == kUndeliveredKind && finding.target == receiver.label);
+  });
+  return findings;
+}
+
+}  // namespace
+
+AlertSender::AlertSender(const AlertConfig& config, const std::string& fsname,
+                         const std::string& manager)
+    : filter_(std::chrono::seconds(config.delaySeconds)) {
+  for (const auto& receiver : config.receivers())
+    channels_.push_back(
+        std::make_unique<AlertChannel>(receiver, originFor(receiver, config, fsname, manager),
+                                       std::chrono::seconds(config.intervalSeconds)));
+}
+
+void AlertSender::observe(const tfs::Mount& mount, const tfs::HealthReport& report,
+                          bool isStandby) {
+  const auto& status = report.survey.status;
+  const bool isOutage = !status.error.empty();
+  const auto now = AlertFilter::Clock::now();
+  std::optional<Incidents> recorded;
+  if (!isOutage && (!std::exchange(hasBeenSender_, !isStandby) || isStandby)) {
+    recorded.emplace();
+    for (const auto& channel : channels_)
+      if (!channel->receiver().isGeneric())
+        for (const auto& [incident, digest] : recordIn(status.config, channel->receiver()))
+          recorded->insert(incident);
+  }
+  Alert::Findings all = report.findings;
+  for (auto& failure : failures()) all.push_back(std::move(failure));
+  const auto lasting =
+      isOutage ? filter_.updateInOutage(all, now) : filter_.update(all, recorded, now);
+  for (const auto& channel : channels_) {
+    const AlertReceiver& receiver = channel->receiver();
+    const auto stored = isOutage ? std::nullopt : std::optional(recordIn(status.config, receiver));
+    const auto wanted = channel->observe(
+        receiver.isGeneric() ? report.findings : findingsFor(receiver, lasting), isStandby, stored);
+    if (stored && !isStandby) store(mount, receiver, *stored, wanted);
+    channel->release();
+  }
+}
+
+// Alerts go out even if this fails.
+void AlertSender::store(const tfs::Mount& mount, const AlertReceiver& receiver,
+                        const AlertRecord& stored, const AlertRecord& wanted) {
+  const auto set = [&](const std::string& incident, std::optional<uint64_t> digest) {
+    if (AlertFilter::Clock::now() < nextStore_) return;
+    const auto failure = tfs::setParameter(mount, recordPrefixOf(receiver) + incident, digest);
+    if (failure) nextStore_ = AlertFilter::Clock::now() + kStoreRetry;
+    if (std::exchange(storeFailure_, failure.message) != failure.message && failure)
+      spdlog::warn(
+          "cannot record an alert in MDT0000, so the next manager may repeat it or leave it "
+          "open: {}",
+          failure.message);
+  };
+  for (const auto& [incident, digest] : stored)
+    if (!wanted.contains(incident)) set(incident, std::nullopt);
+  for (const auto& [incident, digest] : wanted)
+    if (const auto old = stored.find(incident); old == stored.end() || old->second != digest)
+      set(incident, digest);
+}
+
+Alert::Findings AlertSender::failures() const {
+  Alert::Findings notices;
+  for (const auto& channel : channels_)
+    if (const auto failure = channel->status().failure; !failure.empty())
+      notices.push_back({tfs::Severity::kNotice, kUndeliveredKind, channel->receiver().label,
+                         "the last alert to it has failed: " + failure,
+                         "problems are not announced there",
+                         "check it with trainfs-manager --config=FILE --test-alerts; then restart "
+                         "the manager"});
+  return notices;
+}
+
+void AlertSender::fillMetrics(MetricsPage& page) const {
+  for (const auto& channel : channels_) {
+    const MetricsPage::Labels labels = {{"destination", channel->receiver().label}};
+    const auto status = channel->status();
+    page.counter("trainfs_manager_alerts_total", "Alerts that were delivered", labels, status.sent);
+    page.counter("trainfs_manager_alert_failures_total", "Attempts to deliver an alert that failed",
+                 labels, status.failures);
+    page.gauge("trainfs_manager_alerts_failing", "1 if the last attempt to deliver an alert failed",
+               labels, status.failure.empty() ? 0 : 1);
+  }
+}
+
+void AlertSender::stop() {
+  for (const auto& channel : channels_) channel->stop();
+}
+
+int sendTestAlerts(const AlertConfig& config, const std::string& fsname,
+                   const std::string& manager) {
+  const auto receivers = config.receivers();
+  std::ranges::for_each(receivers, requireProgramFor);
+  std::vector<std::future<Delivery>> deliveries;
+  for (const auto& receiver : receivers)
+    deliveries.push_back(std::async(std::launch::async, [&] {
+      const auto origin = originFor(receiver, config, fsname, manager);
+      return deliverAlert(receiver, origin, testAlert(origin), isStopPending);
+    }));
+  int status = 0;
+  for (size_t i = 0; i < receivers.size(); ++i) {
+    const Delivery delivery = deliveries[i].get();
+    if (isStopPending()) return 1;
+    const char* verdict = delivery.outcome == Delivery::Outcome::kRefused ? "refused" : "failed";
+    if (delivery.outcome == Delivery::Outcome::kDelivered)
+      verdict = "accepted";
+    else
+      status = 1;
+    fmt::print("{}: {}: {}\n", receivers[i].label, verdict, delivery.reply);
+  }
+  return status;
+}
+
+}  // namespace trainfs::manager
