@@ -3,8 +3,15 @@
 groups:
   - name: trainfs-health
     rules:
+      # Keeps its last value for as long as no manager reports. To retire the file system OLD, put
+      # {fs!="OLD"} before [1d].
+      - record: fs:trainfs_health_check_timestamp_seconds:last
+        expr: >-
+          max by (fs) (trainfs_health_check_timestamp_seconds)
+          or last_over_time(fs:trainfs_health_check_timestamp_seconds:last[1d])
+      # A manager whose checks have stopped must not outvote the others.
       - alert: TrainfsUnavailable
-        expr: min by (fs) (trainfs_health_state) == 2
+        expr: min by (fs) (trainfs_health_state unless time() - trainfs_health_check_timestamp_seconds > 600) == 2
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -39,18 +46,25 @@ groups:
           summary: "{{ $labels.fs }} has only {{ $value | humanizePercentage }} of its space left"
           description: "Remove files or add OSTs. A rebuild needs free space too."
       - alert: TrainfsNotWatched
-        expr: time() - max by (fs) (max_over_time(trainfs_health_check_timestamp_seconds[1d])) > 600
+        expr: time() - fs:trainfs_health_check_timestamp_seconds:last > 600
         labels: {severity: warning}
         annotations:
           summary: "No manager has checked {{ $labels.fs }} for 10 minutes"
           description: "Start trainfs-manager. Until then, the other health alerts cannot fire."
+      - alert: TrainfsNoManager
+        expr: absent(fs:trainfs_health_check_timestamp_seconds:last)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus has no metrics of any trainfs-manager"
+          description: "Set the manager's metrics-listen, and scrape it. Until then, the other health alerts cannot fire."
       - alert: TrainfsAlertsNotDelivered
-        expr: increase(trainfs_manager_alert_failures_total[5m]) > 0
+        expr: trainfs_manager_alerts_failing == 1 or increase(trainfs_manager_alert_failures_total[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot deliver alerts to its {{ $labels.destination }}"
-          description: "The manager's log has the reason."
+          description: "The manager's log has the reason. Check the receiver with `trainfs-manager --test-alerts`."
 
   - name: trainfs-processes
     rules:

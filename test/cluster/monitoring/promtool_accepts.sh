@@ -6,12 +6,7 @@
 cluster_without all # It starts its own managers, and expects the findings of its own shape.
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/replication.sh"
-if ! command -v promtool >/dev/null; then
-  # Only unpacked, since installing Debian 12's package would start a server.
-  apt-get download promtool 2>/dev/null || apt-get download prometheus || skip "promtool is not available"
-  dpkg-deb -x prom*.deb unpacked
-  PATH=$WORK/unpacked/usr/bin:$PATH
-fi
+need_program promtool promtool prometheus
 shipped=$ROOT/packaging/monitoring
 mount_options=cache_dir=$WORK/cache,cache_size=64M
 mkdir "$WORK/cache"
@@ -54,3 +49,40 @@ tests:
       - {eval_time: 20m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="TrainfsNotWatched"}', value: 1}]}
 END
 promtool test rules scenario.yml
+
+# An alert lasts for as long as its cause, and ends with it.
+cat >days.yml <<END
+rule_files: ["$shipped/trainfs-alerts.yml"]
+evaluation_interval: 5m
+tests:
+  - interval: 5m
+    input_series:
+      - {series: 'trainfs_health_check_timestamp_seconds{fs="gone"}', values: 0 300}
+      - {series: 'trainfs_health_check_timestamp_seconds{fs="back"}', values: 0 _x600 180300+300x300}
+      - {series: 'trainfs_health_check_timestamp_seconds{fs="a", instance="stuck"}', values: 0x900}
+      - {series: 'trainfs_health_check_timestamp_seconds{fs="a", instance="one"}', values: 0+300x900}
+      - {series: 'trainfs_health_state{fs="a", instance="stuck"}', values: 0x900}
+      - {series: 'trainfs_health_state{fs="a", instance="one"}', values: 2x900}
+      - {series: 'trainfs_health_findings{fs="a", kind="ost_down", severity="degraded"}', values: 1x900}
+      - {series: 'trainfs_health_findings{fs="a", kind="key_expires"}', values: 1x900}
+      - {series: 'trainfs_health_findings{fs="a", kind="backup_held"}', values: 1x900}
+      - {series: 'trainfs_health_ost_available_bytes{fs="a"}', values: 1x900}
+      - {series: 'trainfs_health_ost_capacity_bytes{fs="a"}', values: 100x900}
+      - {series: 'trainfs_manager_alerts_failing{destination="slack 1"}', values: 1x900}
+      - {series: 'trainfs_manager_alert_failures_total{destination="slack 1"}', values: 0 1x900}
+      - {series: trainfs_mdt_available_bytes, values: 1x900}
+      - {series: trainfs_mdt_capacity_bytes, values: 100x900}
+      - {series: trainfs_ost_disk_failed, values: 1x900}
+      - {series: trainfs_client_may_cache, values: 0x900}
+    promql_expr_test:
+      - {eval_time: 2d, expr: 'count(ALERTS{alertname="TrainfsNotWatched", alertstate="firing"})', exp_samples: [{value: 2}]}
+      - eval_time: 3d
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+$(for name in NotWatched Unavailable Degraded KeyExpires BackupHeld FillingUp AlertsNotDelivered MdtFillingUp DiskFailed ClientCannotCache; do
+  echo "          - {labels: '{alertname=\"Trainfs$name\"}', value: 1}"
+done)
+  - promql_expr_test:
+      - {eval_time: 2d, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="TrainfsNoManager"}', value: 1}]}
+END
+promtool test rules days.yml
