@@ -334,6 +334,11 @@ void Gate::State::watch(Position position, uint32_t events) {
 void Gate::State::refuse(Position position, PeerKey key, const std::string& reason) {
   Entrant& entrant = position->second;
   ++refused;
+  // The policy is applied only after a complete handshake. With another reason, the peer may merely
+  // have shown a certificate.
+  if (key && options.onEndedKey &&
+      reason == keyring->refusal({.own = keyring->credential(), .peer = key}))
+    options.onEndedKey(entrant.host, *key, reason);
   auditRefusal({entrant.host, std::move(key)}, "connect", reason);
   entrant.phase = Entrant::Phase::kLingering;
   entrant.deadline = std::min(entrant.deadline, GateClock::now() + kLingerTime);

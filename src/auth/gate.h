@@ -24,6 +24,10 @@ class Gate {
     // Beyond `pendingMax`, the network with the most pending connections loses one.
     uint32_t pendingMax = 1024, pendingPerAddressMax = 128;
     std::chrono::milliseconds timeout{10'000};
+    // For a peer that has proved that it has a key which the policy does not admit. Runs on the
+    // gate's thread, and must not block.
+    std::function<void(const std::string& host, const KeyInfo& key, const std::string& reason)>
+        onEndedKey = nullptr;
   };
   // The thread starts with the first connection.
   Gate(std::shared_ptr<Keyring> keyring, Options options);

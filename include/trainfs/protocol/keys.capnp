@@ -8,8 +8,9 @@ interface KeyService {
   # Implemented by the leader of MDT0. Every request may be repeated after a lost reply. The parameters go to the audit log,
   # so none may be a secret. Times are Unix times, and an expiry of 0 means never.
 
-  status @0 () -> (policy :Data, ownAuthority :UInt64);
+  status @0 () -> (policy :Data, ownAuthority :UInt64, refused :List(RefusedKey));
   # policy: empty if there are no keys. ownAuthority: signs the key of MDT0's replicas.
+  # refused: by this server in the last 45 seconds; at most 4,096. Empty from an older server.
 
   list @1 (name :Text, after :UInt64) -> (keys :List(KeyEntry), next :UInt64);
   # A page of the keys with an ID above `after`, and with that name unless it is empty. next: 0 after the last page.
@@ -40,6 +41,15 @@ interface KeyService {
 struct KeyName {
   name @0 :Text;
   id @1 :UInt64;
+}
+
+struct RefusedKey {
+  # A peer that has proved that it has this key, which the policy does not admit.
+  host @0 :Text;
+  key @1 :KeyName;
+  generation @2 :UInt32;
+  role @3 :UInt8;  # auth::Role
+  reason @4 :Text;
 }
 
 struct KeyRequest {

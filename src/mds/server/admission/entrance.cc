@@ -20,25 +20,30 @@ constexpr uint32_t kPendingHandshakesMin = 16, kPendingHandshakesMax = 4096;
 constexpr uint64_t kRenewalSteps = 32;
 constexpr kj::Duration kRenewalStep = 100 * kj::MILLISECONDS;
 
-auth::Gate::Options gateOptions(const ServerOptions& options, std::string refusalForPlain) {
+auth::Gate::Options gateOptions(const ServerOptions& options, RefusedKeys& refusedKeys,
+                                std::string refusalForPlain) {
   auth::Gate::Options gate;
   gate.refusalForPlain = std::move(refusalForPlain);
   gate.pendingMax =
       std::clamp(options.connectionsMax / 4, kPendingHandshakesMin, kPendingHandshakesMax);
   gate.pendingPerAddressMax = std::min(gate.pendingPerAddressMax, gate.pendingMax);
   gate.timeout = std::chrono::milliseconds(options.greetingMax / kj::MILLISECONDS);
+  gate.onEndedKey = [&refusedKeys](const auto& host, const auto& key, const auto& reason) {
+    refusedKeys.note(host, key, reason, RefusedKeys::Clock::now());
+  };
   return gate;
 }
 
 }  // namespace
 
 Entrance::Entrance(const Network& network, const ServerOptions& options, Statistics& statistics,
-                   std::string refusalForPlain, Serve serve)
+                   RefusedKeys& refusedKeys, std::string refusalForPlain, Serve serve)
     : network_(network),
       keyring_(options.keyring),
       statistics_(statistics),
+      refusedKeys_(refusedKeys),
       serve_(std::move(serve)),
-      gate_(keyring_, gateOptions(options, std::move(refusalForPlain))) {}
+      gate_(keyring_, gateOptions(options, refusedKeys, std::move(refusalForPlain))) {}
 
 void Entrance::enter(kj::Own<kj::AsyncIoStream> stream, Peer peer) {
   if (!gate_.isActive()) {
@@ -120,6 +125,8 @@ void Entrance::review(bool mayHaveRefusedKeys) {
     const auto refusal = keyring_->refusal(link);
     if (!refusal.empty())
       auth::auditRefusal({.host = connection.host, .key = link.peer}, "connection", refusal);
+    if (!refusal.empty() && link.peer)
+      refusedKeys_.note(connection.host, *link.peer, refusal, RefusedKeys::Clock::now());
     if (!refusal.empty() || (connection.renewAt && now >= *connection.renewAt))
       connection.bar->fulfill();
   }

@@ -19,6 +19,7 @@
 #include "mds/base/statistics.h"
 #include "mds/replica/net/network.h"
 #include "mds/server/admission/peer.h"
+#include "mds/server/keys/refused_keys.h"
 
 namespace trainfs::mds {
 
@@ -29,7 +30,7 @@ class Entrance {
       std::function<void(kj::Own<kj::AsyncIoStream> stream, Peer peer, kj::Promise<void> barred)>;
   // `refusalForPlain`: see auth::Gate. The references outlive this object.
   Entrance(const Network& network, const ServerOptions& options, Statistics& statistics,
-           std::string refusalForPlain, Serve serve);
+           RefusedKeys& refusedKeys, std::string refusalForPlain, Serve serve);
 
   // Calls `serve` at once if this server has no key, and otherwise after the handshake, or never.
   void enter(kj::Own<kj::AsyncIoStream> stream, Peer peer);
@@ -58,6 +59,7 @@ class Entrance {
   const Network& network_;
   std::shared_ptr<auth::Keyring> keyring_;
   Statistics& statistics_;
+  RefusedKeys& refusedKeys_;
   Serve serve_;
   std::map<uint64_t, Admitted> admitted_;
   uint64_t admissions_ = 0;

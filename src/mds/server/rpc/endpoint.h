@@ -14,6 +14,7 @@
 #include "mds/replica/raft/replica.h"
 #include "mds/server/admission/auth_status.h"
 #include "mds/server/admission/connection_limit.h"
+#include "mds/server/keys/refused_keys.h"
 #include "mds/server/service/core.h"
 
 namespace trainfs::mds {
@@ -61,6 +62,7 @@ struct Endpoint {
   };
   std::map<ReplicaId, Caller> callers;
   ServerPeer::All serverPeers;
+  RefusedKeys refusedKeys;
   // Snapshots that are being copied, by number. Null: the copy has reached its end.
   std::map<uint64_t, std::shared_ptr<LongSnapshot>> copied;
   uint64_t copies = 0;  // begun

@@ -209,7 +209,8 @@ class MdsRpc final : public rpc::Mds::Server {
     }
     auto core = servingCore();
     return offer<rpc::KeyService>(
-        context, makeKeyService(leaderOf(core), *core->keys, core->mutations.choices));
+        context, makeKeyService(leaderOf(core), *core->keys, core->mutations.choices,
+                                {endpoint_, &endpoint_->refusedKeys}));
   }
   kj::Promise<void> authStatus(AuthStatusContext context) override {
     endpoint_->requireRunning();

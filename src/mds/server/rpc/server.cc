@@ -149,7 +149,8 @@ Server::Server(const Parts& parts, ServerOptions options)
       endpoint_(std::make_shared<Endpoint>(parts.network, parts.store, parts.replica, parts.self,
                                            parts.statistics, options)),
       scheduler_(parts.network.yield),
-      entrance_(network_, endpoint_->options, parts.statistics, keyNeededMessage(),
+      entrance_(network_, endpoint_->options, parts.statistics, endpoint_->refusedKeys,
+                keyNeededMessage(),
                 [this](kj::Own<kj::AsyncIoStream> stream, Peer peer, kj::Promise<void> barred) {
                   admit(kj::mv(stream), std::move(peer), kj::mv(barred));
                 }),

@@ -14,12 +14,14 @@ namespace trainfs::mds {
 
 class DrainService;
 class ManagerService;
+class RefusedKeys;
 
 // The other MDTs use it too, to follow the configuration.
 rpc::ConfigKeeper::Client makeConfigRpc(LeadershipPtr leader, OstTable& osts,
                                         ConfigService& config);
 capnp::Capability::Client makeDrainService(LeadershipPtr leader, DrainService& drain);
-capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices);
+capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices,
+                                         std::shared_ptr<RefusedKeys> refused);
 capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerService& manager,
                                              OstTable& osts);
 capnp::Capability::Client makeTierService(LeadershipPtr leader, TierService& tiers, OstTable& osts,

@@ -8,6 +8,7 @@
 #include "mds/cluster/placement/choices.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/keys/key_service.h"
+#include "mds/server/keys/refused_keys.h"
 #include "mds/server/rpc/admin/admin_rpc.h"
 #include "mds/server/rpc/leader_rpc.h"
 #include "mds/state/model/keys.h"
@@ -17,14 +18,28 @@ namespace {
 
 class KeyRpc final : public LeaderRpc<rpc::KeyService> {
  public:
-  KeyRpc(LeadershipPtr leader, KeyService& keys, Choices& choices)
-      : LeaderRpc(std::move(leader)), keys_(keys), choices_(choices) {}
+  KeyRpc(LeadershipPtr leader, KeyService& keys, Choices& choices,
+         std::shared_ptr<RefusedKeys> refused)
+      : LeaderRpc(std::move(leader)),
+        keys_(keys),
+        choices_(choices),
+        refused_(std::move(refused)) {}
 
   kj::Promise<void> status(StatusContext context) override {
     const auto view = leader_->store.snapshot();
     context.getResults().setPolicy(bytes(view->get(kAuthPolicyKey).value_or("")));
     if (const auto authorities = decodeAuthorities(view->get(kAuthoritiesKey).value_or("")))
       context.getResults().setOwnAuthority(authorities->own);
+    const auto refused = refused_->recent(RefusedKeys::Clock::now());
+    auto list = context.getResults().initRefused(refused.size());
+    for (size_t i = 0; i < refused.size(); ++i) {
+      list[i].setHost(refused[i].host.c_str());
+      list[i].initKey().setName(refused[i].keyName.c_str());
+      list[i].getKey().setId(refused[i].keyId);
+      list[i].setGeneration(refused[i].generation);
+      list[i].setRole(static_cast<uint8_t>(refused[i].role));
+      list[i].setReason(refused[i].reason.c_str());
+    }
     return kj::READY_NOW;
   }
 
@@ -136,12 +151,15 @@ class KeyRpc final : public LeaderRpc<rpc::KeyService> {
 
   KeyService& keys_;
   Choices& choices_;
+  const std::shared_ptr<RefusedKeys> refused_;
 };
 
 }  // namespace
 
-capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices) {
-  return rpc::KeyService::Client(kj::heap<KeyRpc>(std::move(leader), keys, choices));
+capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices,
+                                         std::shared_ptr<RefusedKeys> refused) {
+  return rpc::KeyService::Client(
+      kj::heap<KeyRpc>(std::move(leader), keys, choices, std::move(refused)));
 }
 
 }  // namespace trainfs::mds
