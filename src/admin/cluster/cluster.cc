@@ -139,10 +139,13 @@ ClusterStatus decodeStatus(rpc::ClusterStatus::Reader status, const HostPort& se
   return result;
 }
 
+}  // namespace
+
 // The mount lists the leader first.
-ClusterStatus askThroughMount(const Mount& mount, StatusSections sections) {
+ClusterStatus askThroughMount(const Mount& mount, StatusSections sections,
+                              std::chrono::seconds timeout) {
   try {
-    const auto reply = relayStatus(mount, sections);
+    const auto reply = relayStatus(mount, sections, timeout);
     if (reply.code != 0) return {.error = reply.error};
     return decodeStatus(reply.message->getRoot<rpc::Mds::StatusResults>().getStatus(),
                         mount.servers.front(), mount.mdt);
@@ -150,8 +153,6 @@ ClusterStatus askThroughMount(const Mount& mount, StatusSections sections) {
     return {.error = words(exception)};
   }
 }
-
-}  // namespace
 
 ClusterStatus askCluster(const Mount& mount, StatusSections sections) {
   if (usesRelay(mount) && !mount.servers.empty()) return askThroughMount(mount, sections);

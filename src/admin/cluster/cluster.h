@@ -102,6 +102,10 @@ struct ClusterStatus {
 // empty.
 ClusterStatus askCluster(const Mount& mount, StatusSections sections = kStatusTargets);
 
+// The same, always through `mount.relayPoint`.
+ClusterStatus askThroughMount(const Mount& mount, StatusSections sections,
+                              std::chrono::seconds timeout = kPatience);
+
 // Each MDT by itself: MDT0 as it is mounted, and the others with their own servers.
 struct MdtList {
   std::string error;  // why MDT0 has not named them; the list is then empty

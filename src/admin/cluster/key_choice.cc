@@ -142,6 +142,10 @@ int errnoOfFailure(const std::string& errors) {
 }
 
 std::string onlyAdminMay(const Mount& mount, const std::string& action) {
+  if (!ownKey(mount) && geteuid() == 0)
+    return "only root may " + action +
+           "; without a key, the MDS recognizes root by a source port below 1024, which NAT and "
+           "user namespaces prevent; run this on the host's network, or give an admin key";
   if (!ownKey(mount)) return "only root may " + action;
   return "only an admin key may " + action + "; " + keyAdvice(mount, true);
 }

@@ -24,6 +24,8 @@ struct Mount {
   std::string relayPoint;
   bool clientHasKey = false;  // that client
 
+  // For messages and commands: the mount point, or the source if the command was given that.
+  const std::string& place() const { return point.empty() ? source : point; }
   Mount withServers(std::vector<HostPort> others) const {
     Mount mount = *this;
     mount.servers = std::move(others);

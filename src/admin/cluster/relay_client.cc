@@ -59,8 +59,9 @@ std::string describe(const Mount& mount, int error) {
   return client + ": " + std::strerror(error);
 }
 
-RelayReply relay(const Mount& mount, const std::string& query) {
-  const auto deadline = Clock::now() + kPatience;
+RelayReply relay(const Mount& mount, const std::string& query,
+                 std::chrono::seconds timeout = kPatience) {
+  const auto deadline = Clock::now() + timeout;
   auto bytes = fetch(mount, query, deadline);
   while (isTransient(bytes.errnoOrZero()) && Clock::now() < deadline) {
     std::this_thread::sleep_for(kPauseMax);
@@ -83,11 +84,11 @@ bool usesRelay(const Mount& mount) {
   return mount.clientHasKey && !ownKey(mount) && !chooseKey(mount).named;
 }
 
-RelayReply relayStatus(const Mount& mount, StatusSections sections) {
-  auto reply = relay(mount, fmt::format("status.{:x}.{:x}", mount.mdt, sections));
+RelayReply relayStatus(const Mount& mount, StatusSections sections, std::chrono::seconds timeout) {
+  auto reply = relay(mount, fmt::format("status.{:x}.{:x}", mount.mdt, sections), timeout);
   if (reply.code != EINVAL) return reply;
   // An older mount knows no sections.
-  return relay(mount, fmt::format("status.{:x}", mount.mdt));
+  return relay(mount, fmt::format("status.{:x}", mount.mdt), timeout);
 }
 
 RelayReply relayActivity(const Mount& mount, uint64_t profile, const std::string& job) {

@@ -4,6 +4,7 @@
 
 #include <capnp/serialize.h>
 
+#include <chrono>
 #include <memory>
 #include <string>
 
@@ -27,7 +28,7 @@ bool usesRelay(const Mount& mount);
 
 // Both query the MDT `mount.mdt`. The message holds the results of Mds.status or Mds.quotas.
 // They throw kj::Exception if the reply is malformed.
-RelayReply relayStatus(const Mount& mount, StatusSections sections);
+RelayReply relayStatus(const Mount& mount, StatusSections sections, std::chrono::seconds timeout);
 RelayReply relayQuotas(const Mount& mount, const QuotaQuery& query);
 // The results of Mds.activity: the caller's jobs, or only those of that profile or name.
 RelayReply relayActivity(const Mount& mount, uint64_t profile, const std::string& job);

@@ -1,5 +1,7 @@
 #include "admin/cluster/survey.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <thread>
@@ -21,6 +23,7 @@ constexpr kj::Duration kLookUpTimeout = 8 * kj::SECONDS;
 constexpr kj::Duration kGreetTimeout = 3 * kj::SECONDS;
 constexpr std::chrono::seconds kSettleTimeout{4};
 constexpr std::chrono::milliseconds kSettlePoll{200};
+constexpr std::chrono::seconds kSecondOpinionTimeout{2};
 
 ReplicaSurvey greetReplica(const HostPort& address, const Mount& mount, uint32_t mdt) {
   ReplicaSurvey replica{.address = address};
@@ -137,6 +140,24 @@ ClusterStatus completeThroughMount(MdtSurvey& mdt, const Mount& mount) {
   return status;
 }
 
+// Only the first namespace has this setting.
+bool runsInNetworkNamespace() {
+  return access("/proc/sys/net/core/somaxconn", F_OK) == 0 &&
+         access("/proc/sys/net/core/netdev_max_backlog", F_OK) != 0;
+}
+
+// A container or a job can see a mount of its host, and lack the host's network.
+bool askMountInstead(const Mount& mount, ClusterSurvey& survey) {
+  if (survey.mdts[0].upCount() != 0 || mount.relayPoint.empty()) return false;
+  auto status = askThroughMount(mount, kStatusTargets, kSecondOpinionTimeout);
+  if (!status.error.empty()) return false;
+  survey.mdts[0] = surveyMdt(mount.servers, mount, 0);  // the servers may just have started
+  if (survey.mdts[0].upCount() != 0) return false;
+  survey.status = std::move(status);
+  survey.isOnlyThroughMount = true;
+  return true;
+}
+
 }  // namespace
 
 ClusterStatus askSettledStatus(const Mount& mount) {
@@ -170,6 +191,8 @@ ClusterSurvey surveyCluster(const Mount& mount) {
                           {{.address = mount.servers[0], .error = conflict, .otherName = true}}}},
             .status = {.error = conflict, .fsname = mount.fsname}};
   ClusterSurvey survey{.mdts = {surveyMdt(mount.servers, mount, 0)}};
+  survey.isInNetworkNamespace = runsInNetworkNamespace();
+  if (askMountInstead(mount, survey)) return survey;
   const auto* leader = survey.mdts[0].leader();
   if (isDenied(survey.mdts[0])) {
     survey.status = completeThroughMount(survey.mdts[0], mount);

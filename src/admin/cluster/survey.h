@@ -39,6 +39,10 @@ struct MdtSurvey {
 struct ClusterSurvey {
   std::vector<MdtSurvey> mdts;  // only MDT0 if `status` has an error
   ClusterStatus status;
+  // This process reaches no replica of MDT0, but the client of the mount does and has given the
+  // status. `mdts` then has only MDT0, and says nothing about its replicas.
+  bool isOnlyThroughMount = false;
+  bool isInNetworkNamespace = false;  // this process: in another one than the node's first
 };
 
 // As askCluster(), but gives the other targets a few seconds to find a new leader. After a failover

@@ -20,6 +20,7 @@ constexpr std::chrono::hours kDegradingSkew{24};
 struct StorageClocks {
   ClockReadings osss;
   std::optional<int64_t> leader;
+  std::string error;
 };
 
 // One OST for each OSS. The OSTs of an OSS share its address and ports.
@@ -51,6 +52,8 @@ StorageClocks readStorageClocks(const Mount& mount, const std::vector<const Targ
     const auto sentAt = std::chrono::system_clock::now();
     const auto reply = connection.call(request);
     const auto repliedAt = std::chrono::system_clock::now();
+    if (reply.getError() != 0)
+      return Failure(reply.getError(), onlyAdminMay(mount, "read server statistics"));
     const auto replies = reply.getOsts();
     for (size_t i = 0; i < osts.size() && i < replies.size(); ++i) {
       const char* text = replies[i].getText().cStr();
@@ -62,7 +65,7 @@ StorageClocks readStorageClocks(const Mount& mount, const std::vector<const Targ
     }
     return Failure();
   };
-  callLeader(mount, read);
+  clocks.error = callLeader(mount, read).message;
   return clocks;
 }
 
@@ -80,17 +83,27 @@ std::string describeSkew(std::chrono::milliseconds skew) {
 
 }  // namespace
 
-ClockReadings readClocks(const Mount& mount, const ClusterSurvey& survey) {
+CheckResult checkClockSkew(const Mount& mount, const ClusterSurvey& survey) {
   ClockReadings readings;
+  const auto osts = oneOstPerOss(survey.status);
+  std::string obstacle = whyNoAdminCheck(mount, survey);
   const auto* leader = survey.mdts.empty() ? nullptr : survey.mdts.front().leader();
-  if (leader != nullptr && leader->denial.empty())
-    readings =
-        readStorageClocks(mount.withServers({leader->address}), oneOstPerOss(survey.status)).osss;
+  if (obstacle.empty() && leader != nullptr && leader->denial.empty()) {
+    auto clocks = readStorageClocks(mount.withServers({leader->address}), osts);
+    readings = std::move(clocks.osss);
+    obstacle = std::move(clocks.error);
+  }
+  CheckResult result;
+  if (const size_t missing = osts.size() - readings.size(); missing != 0)
+    result.unchecked.push_back(
+        {"clocks", fmt::format("{} of {} OSSs: {}", missing, osts.size(),
+                               obstacle.empty() ? "no clock was reported in time" : obstacle)});
   for (const auto& mdt : survey.mdts)
     for (const auto& replica : mdt.replicas)
       if (replica.error.empty() && replica.clockAheadMs)
         readings["MDS " + hostPortText(replica.address)] = *replica.clockAheadMs;
-  return readings;
+  result.findings = diagnoseClocks(readings);
+  return result;
 }
 
 std::vector<HealthFinding> diagnoseClocks(const ClockReadings& readings) {
@@ -119,7 +132,7 @@ int64_t askClockCorrection(const Mount& mount) {
   std::erase_if(osts, [&](const TargetStatus* ost) {
     return nodes.size() == kNodesMax || !nodes.insert(ost->node).second;
   });
-  auto [readings, leader] = readStorageClocks(mount, osts);
+  auto [readings, leader, error] = readStorageClocks(mount, osts);
   if (leader) readings["MDS"] = *leader;
   const std::chrono::milliseconds median(medianWithThisNode(readings));
   return std::chrono::abs(median) > kClockTolerance ? median / std::chrono::seconds(1) : 0;

@@ -16,7 +16,7 @@ inline constexpr const char* kClockSkewKind = "clock_skew";
 using ClockReadings = std::map<std::string, int64_t>;
 
 // Only an administrator gets the clocks of the OSSs.
-ClockReadings readClocks(const Mount& mount, const ClusterSurvey& survey);
+CheckResult checkClockSkew(const Mount& mount, const ClusterSurvey& survey);
 
 // Names the servers that differ from the median. This node's clock decides a tie. Pure.
 std::vector<HealthFinding> diagnoseClocks(const ClockReadings& readings);

@@ -1,11 +1,15 @@
 #include "admin/health/diagnosis.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <set>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
 #include "admin/health/replication.h"
 #include "admin/output/plain_text.h"
 #include "trainfs/base/disk_fault.h"
@@ -23,16 +27,63 @@ int usedPercent(uint64_t total, uint64_t free, uint64_t available) {
   return used == 0 ? 0 : static_cast<int>(100 * used / (used + static_cast<double>(available)));
 }
 
+// This process then knows nothing about the replicas.
+bool hasNoRoute(const MdtSurvey& mdt) {
+  const auto lacksRoute = [](const ReplicaSurvey& replica) {
+    return replica.error.find(std::strerror(ENETUNREACH)) != std::string::npos;
+  };
+  return !mdt.replicas.empty() && std::ranges::all_of(mdt.replicas, lacksRoute);
+}
+
+HealthFinding noRouteFinding(const Mount& mount, const ClusterSurvey& survey) {
+  const ReplicaSurvey& first = survey.mdts.front().replicas.front();
+  const auto attempt = hostPortText(first.address) + ": " + first.error;
+  const char* remedy =
+      survey.isInNetworkNamespace
+          ? "this command runs in a network namespace; run it on the host, or give the container "
+            "the host's network"
+          : "check the interfaces, routes and firewall of this node: ip address; ip route";
+  if (survey.isOnlyThroughMount)
+    return {kNotice,
+            "no_route",
+            mount.fsname,
+            "this command cannot connect to any MDS (" + attempt + "), but the mount can",
+            "the mount works; commands and programs that connect to the servers fail here",
+            remedy};
+  return {kUnavailable,
+          "no_route",
+          mount.fsname,
+          "there is no route to any MDS (" + attempt + ")",
+          "the file system cannot be used from here; the state of its servers is unknown",
+          remedy};
+}
+
+// From inside a namespace, servers that run look the same as servers that are down.
+void doubtOutage(const ClusterSurvey& survey, std::vector<HealthFinding>& findings) {
+  const MdtSurvey& first = survey.mdts.front();
+  if (first.upCount() != 0 || first.replicas.empty() || !survey.isInNetworkNamespace) return;
+  const char* doubt = isLoopbackHost(first.replicas.front().address.host)
+                          ? "has a loopback interface of its own"
+                          : "may not reach the servers";
+  for (auto& finding : findings)
+    if (finding.kind == "no_quorum" || finding.kind == "replica_down")
+      finding.remedy = fmt::format(
+          "this command runs in a network namespace, which {}, so first repeat it on the MDS's "
+          "node; if it fails there too, {}",
+          doubt, finding.remedy);
+}
+
 class Diagnosis {
  public:
   Diagnosis(const Mount& mount, const ClusterStatus& status)
       : status_(status),
         source_(shellWord(mount.source)),
+        place_(shellWord(mount.place())),
         path_(mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point)) {}
 
   void checkQuorum(const MdtSurvey& mdt);
   void checkReplica(const MdtSurvey& mdt, const ReplicaSurvey& replica);
-  void checkMdt(const MdtSurvey& mdt, const TargetStatus& target);
+  void checkMdt(const TargetStatus& target);
   void checkOst(const TargetStatus& ost, const std::string& whyUnreachable);
   void checkFileSystem(size_t workingOsts);
   void checkAuthentication();
@@ -46,7 +97,7 @@ class Diagnosis {
   void checkConnections(const std::string& name, const TargetStatus& target, const char* effect);
 
   const ClusterStatus& status_;
-  const std::string source_, path_;
+  const std::string source_, place_, path_;
   std::set<std::string> refusingServers_;  // all OSTs of an OSS report the same counters
 };
 
@@ -115,9 +166,8 @@ void Diagnosis::checkConnections(const std::string& name, const TargetStatus& ta
        effect, "raise its max-connections or its limit on open files, and restart it"});
 }
 
-void Diagnosis::checkMdt(const MdtSurvey& mdt, const TargetStatus& target) {
-  if (mdt.leader() == nullptr) return;
-  const auto name = label("MDT", mdt.index);
+void Diagnosis::checkMdt(const TargetStatus& target) {
+  const auto name = label("MDT", target.index);
   if (!target.active) {
     findings.push_back({kDegraded, "mdt_isolated", name, "it is not in contact with MDT0000",
                         "it gets no new directories, and operations across MDTs can wait",
@@ -129,7 +179,7 @@ void Diagnosis::checkMdt(const MdtSurvey& mdt, const TargetStatus& target) {
   if (used >= kFullPercent)
     findings.push_back({kDegraded, "space_low", name, fmt::format("its disk is {}% full", used),
                         "when it is full, only operations that free space succeed",
-                        "enlarge the disk or remove files; watch it with: tfs df -h " + path_});
+                        "enlarge the disk or remove files; watch it with: tfs df -h " + place_});
 }
 
 void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreachable) {
@@ -198,7 +248,13 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
     findings.push_back({kDegraded, "ost_unreachable", name,
                         "this node cannot connect to " + whyUnreachable,
                         "reads and writes of its files wait on this node",
-                        "check the firewall and the OSS's --advertise: tfs osts -v " + path_});
+                        (isLoopbackHost(ost.address)
+                             ? "its OSS advertises a loopback address, which other nodes and "
+                               "network namespaces cannot reach; set its --data-listen and "
+                               "--advertise: tfs osts -v "
+                             : "check the routes, the firewall and the OSS's --advertise: tfs osts "
+                               "-v ") +
+                            place_});
   checkConnections(name, ost, "reads and writes of some clients wait");
   const char* effect = "when it is full, writes to its files fail with ENOSPC";
   const int space = usedPercent(ost.totalBytes, ost.freeBytes, ost.availableBytes);
@@ -217,7 +273,14 @@ void Diagnosis::checkFileSystem(size_t workingOsts) {
     findings.push_back({kDegraded, "target_refused", refused.target, refused.describe(),
                         "that copy of the target is not used",
                         "on " + refused.host + ", correct the cause and restart the server"});
-  if (workingOsts == 0)
+  if (workingOsts == 0 && std::ranges::any_of(status_.osts, &TargetStatus::active))
+    findings.push_back({kUnavailable, "no_osts", status_.fsname,
+                        "OSTs are serving, but this node cannot connect to any of them",
+                        "reads and writes of file data wait on this node",
+                        "check the routes and firewalls from this node or container to the OSSs: "
+                        "tfs osts -v " +
+                            place_});
+  else if (workingOsts == 0)
     findings.push_back({kUnavailable, "no_osts", status_.fsname,
                         status_.osts.empty() ? "no OST has ever registered" : "no OST is serving",
                         "reads and writes of file data wait",
@@ -232,10 +295,11 @@ void Diagnosis::checkFileSystem(size_t workingOsts) {
 
 void Diagnosis::checkAuthentication() {
   // A server without a valid key looks as if it were down, and its disk must not be given up.
+  const bool isAnyOstUp = std::ranges::any_of(status_.osts, &TargetStatus::active);
   for (auto& finding : findings)
     if (status_.authMode == auth::Mode::kRequired &&
-        (finding.kind == "ost_down" || finding.kind == "no_osts" || finding.kind == "no_leader" ||
-         finding.kind == "no_quorum"))
+        (finding.kind == "ost_down" || (finding.kind == "no_osts" && !isAnyOstUp) ||
+         finding.kind == "no_leader" || finding.kind == "no_quorum"))
       finding.remedy =
           "if the server's log says 'access denied', install a valid server key; otherwise " +
           finding.remedy;
@@ -259,6 +323,14 @@ void Diagnosis::checkAuthentication() {
 
 }  // namespace
 
+std::string whyNoAdminCheck(const Mount& mount, const ClusterSurvey& survey) {
+  if (survey.isOnlyThroughMount) return "this command cannot connect to the servers";
+  if (const auto key = ownKey(mount))
+    return key->role == auth::Role::kAdmin ? "" : "it needs an admin key";
+  if (survey.status.authMode == auth::Mode::kRequired) return "it needs an admin key";
+  return geteuid() == 0 ? "" : "it needs root or an admin key";
+}
+
 std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& survey,
                                     const std::map<uint32_t, std::string>& unreachableOsts) {
   const auto& status = survey.status;
@@ -268,6 +340,8 @@ std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& sur
     return {{kUnavailable, "wrong_name", mount.source, misnamed->error,
              "this source cannot be mounted", "correct the name after ':/', or the servers"}};
   Diagnosis diagnosis(mount, status);
+  const bool isCutOff = survey.isOnlyThroughMount || hasNoRoute(first);
+  if (isCutOff) diagnosis.findings.push_back(noRouteFinding(mount, survey));
   for (const auto& point : mount.failedPoints)
     diagnosis.findings.push_back({kDegraded, "mount_failed", point,
                                   "its client has exited or does not respond",
@@ -275,12 +349,16 @@ std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& sur
                                   fmt::format("if trainfs-client is stopped, send it SIGCONT; "
                                               "otherwise: umount -l {}, and mount again",
                                               shellWord(point))});
+  if (survey.isOnlyThroughMount)
+    for (const auto& target : status.mdts) diagnosis.checkMdt(target);
   for (const auto& mdt : survey.mdts) {
+    if (isCutOff) break;
     diagnosis.checkQuorum(mdt);
     for (const auto& replica : mdt.replicas) diagnosis.checkReplica(mdt, replica);
     const auto target = std::ranges::find(status.mdts, mdt.index, &TargetStatus::index);
-    if (target != status.mdts.end()) diagnosis.checkMdt(mdt, *target);
+    if (target != status.mdts.end() && mdt.leader() != nullptr) diagnosis.checkMdt(*target);
   }
+  doubtOutage(survey, diagnosis.findings);
   size_t workingOsts = 0;
   for (const auto& ost : status.osts) {
     const auto unreachable = unreachableOsts.find(ost.index);

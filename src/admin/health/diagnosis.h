@@ -1,4 +1,5 @@
-// The rules of `tfs health`: turns what the servers report into findings. Pure.
+// The rules of `tfs health`: turns what the servers report into findings. Pure, but for the
+// choice of the key.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +19,24 @@ struct HealthFinding {
   std::string kind;  // a stable name for programs; tfs-health(1) lists them
   std::string target, cause, effect, remedy;
 };
+
+// A check, or a part of one, that could not be made.
+struct Unchecked {
+  std::string check;  // a stable name for programs; tfs-health(1) lists them
+  std::string reason;
+};
+inline constexpr const char* kKeysCheck = "keys";
+inline constexpr const char* kManagerCheck = "manager";
+
+struct CheckResult {
+  std::vector<HealthFinding> findings = {};
+  std::vector<Unchecked> unchecked = {};
+  bool hasFailed = false;  // a request did, so that a later attempt may find more
+};
+
+// Why this command cannot send the requests of an administrator. Empty: it can. It sends nothing,
+// because the MDS would log a refused request as a denial.
+std::string whyNoAdminCheck(const Mount& mount, const ClusterSurvey& survey);
 
 // The worst severity as a number, for findings that are sorted by it.
 inline int stateOf(const std::vector<HealthFinding>& findings) {

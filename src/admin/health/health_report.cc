@@ -7,21 +7,15 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/file_systems.h"
-#include "admin/cluster/key_choice.h"
 #include "admin/health/backup_health.h"
-#include "admin/health/clock_health.h"
 #include "admin/health/replication.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "admin/services/key_client.h"
 #include "backup/snapshot_schedules.h"
 #include "backup/status.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr int64_t kSecondsPerHour = 3600;
-constexpr int64_t kExpiryNoticeHours = int64_t{14} * 24;
 
 std::vector<HealthFinding> diagnoseSchedules(const Mount& mount, const ClusterConfig& config,
                                              uint64_t nowSeconds) {
@@ -47,54 +41,54 @@ std::vector<HealthFinding> diagnoseSchedules(const Mount& mount, const ClusterCo
   return findings;
 }
 
-// Notices for server and admin keys that expire soon or have expired. Only an admin key can list
-// keys, so there are none for other callers.
-std::vector<HealthFinding> diagnoseKeys(const Mount& mount, const ClusterStatus& status) {
-  if (!status.error.empty() || status.authMode == auth::Mode::kOff) return {};
-  if (const auto own = ownKey(mount); !own || own->role != auth::Role::kAdmin) return {};
-  std::vector<ListedKey> keys;
-  try {
-    keys = KeyClient(mount).list();
-  } catch (const Failure&) {
-    return {};  // the leader has gone since the survey, and the next check will say so
-  }
-  std::vector<HealthFinding> findings;
-  for (const auto& listed : keys) {
-    const auth::KeyInfo& key = listed.key;
-    const int64_t hoursLeft = (key.expires - std::time(nullptr)) / kSecondsPerHour;
-    if (key.role == auth::Role::kClient || listed.revoked != 0 || key.expires == 0 ||
-        hoursLeft >= kExpiryNoticeHours)
-      continue;
-    findings.push_back(
-        {.severity = Severity::kNotice,
-         .kind = "key_expires",
-         .target = fmt::format("{} key '{}'", auth::roleName(key.role), key.name),
-         .cause = listed.expired ? "it has expired"
-                                 : fmt::format("it expires within {} h", hoursLeft + 1),
-         .effect = "the programs that use it are refused after its expiry",
-         .remedy = fmt::format("tfs key rotate {} --expires TIME {}; then install the new file",
-                               key.name, mount.source)});
-  }
-  return findings;
+// What the survey has left open.
+std::vector<Unchecked> gapsOfSurvey(const ClusterSurvey& survey) {
+  if (!survey.status.error.empty())
+    return {{"targets",
+             "MDT0000 does not respond, and only it knows the other MDTs, the OSTs, the "
+             "keys and the backups"}};
+  if (survey.isOnlyThroughMount)
+    return {{"replicas", "this command cannot connect to the servers"},
+            {"data_ports", "this command cannot connect to the servers"}};
+  for (const auto& mdt : survey.mdts)
+    for (const auto& replica : mdt.replicas)
+      if (!replica.denial.empty())
+        return {{"replicas", "their lag, version and clock need a valid key"}};
+  return {};
 }
 
 }  // namespace
 
-HealthReport examineHealth(const Mount& mount, const OstProbe& probe, const ClockCheck& clocks) {
+std::map<uint32_t, std::string> probeOstsInUse(const ClusterStatus& status) {
+  return probeOsts(portsInUse(status));
+}
+
+HealthReport examineHealth(const Mount& mount, const HealthChecks& checks) {
   HealthReport report{.survey = surveyCluster(mount)};
-  const auto& status = report.survey.status;
-  report.findings =
-      diagnose(mount, report.survey, probe ? probe(status) : probeOsts(portsInUse(status)));
-  const auto addBeforeNotices = [&all = report.findings](const std::vector<HealthFinding>& more) {
-    for (const auto& finding : more)
-      all.insert(std::ranges::find(all, Severity::kNotice, &HealthFinding::severity), finding);
+  const ClusterSurvey& survey = report.survey;
+  const ClusterStatus& status = survey.status;
+  report.unchecked = gapsOfSurvey(survey);
+  const auto add = [&report](const CheckResult& more) {
+    report.findings.insert(report.findings.end(), more.findings.begin(), more.findings.end());
+    report.unchecked.insert(report.unchecked.end(), more.unchecked.begin(), more.unchecked.end());
   };
-  addBeforeNotices(diagnoseBackups(status.config, std::time(nullptr)));
-  addBeforeNotices(diagnoseSchedules(mount, status.config, std::time(nullptr)));
-  addBeforeNotices(clocks ? clocks(report.survey)
-                          : diagnoseClocks(readClocks(mount, report.survey)));
-  for (auto& notice : diagnoseKeys(mount, status)) report.findings.push_back(std::move(notice));
+  std::map<uint32_t, std::string> unreachable;
+  if (!survey.isOnlyThroughMount) unreachable = checks.probe(status);
+  add({diagnose(mount, survey, unreachable)});
+  if (status.error.empty()) add(checks.manager(mount, survey));
+  add({diagnoseBackups(status.config, std::time(nullptr))});
+  add({diagnoseSchedules(mount, status.config, std::time(nullptr))});
+  add(checks.clocks(mount, survey));
+  if (status.error.empty()) add(checks.keys(mount, survey));
+  std::ranges::stable_sort(report.findings, std::greater{}, &HealthFinding::severity);
   return report;
+}
+
+nlohmann::json uncheckedJson(const std::vector<Unchecked>& unchecked) {
+  auto all = nlohmann::json::array();
+  for (const auto& each : unchecked)
+    all.push_back({{"check", each.check}, {"reason", each.reason}});
+  return all;
 }
 
 nlohmann::json findingsJson(const std::vector<HealthFinding>& findings) {
@@ -123,7 +117,8 @@ nlohmann::json healthJson(const Mount& mount, const HealthReport& report) {
           {"authentication", status.error.empty() ? nlohmann::json(auth::modeName(status.authMode))
                                                   : nlohmann::json()},
           {"backups", backups},
-          {"findings", findingsJson(report.findings)}};
+          {"findings", findingsJson(report.findings)},
+          {"unchecked", uncheckedJson(report.unchecked)}};
 }
 
 }  // namespace trainfs::tfs

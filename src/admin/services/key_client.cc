@@ -112,6 +112,21 @@ auth::Policy KeyClient::policy() const {
   return *policy;
 }
 
+std::vector<RefusedPeer> KeyClient::refused() const {
+  std::vector<RefusedPeer> peers;
+  callKeyService(mount_, [&](MdsConnection& connection, KeyService service) {
+    const auto status = connection.call(service.statusRequest());
+    for (const auto each : status.getRefused())
+      peers.push_back({.host = each.getHost().cStr(),
+                       .name = each.getKey().getName().cStr(),
+                       .reason = each.getReason().cStr(),
+                       .keyId = each.getKey().getId(),
+                       .generation = each.getGeneration(),
+                       .role = static_cast<auth::Role>(each.getRole())});
+  });
+  return peers;
+}
+
 std::vector<ListedKey> KeyClient::list(const std::string& name) const {
   std::vector<ListedKey> keys;
   uint64_t after = 0;

@@ -21,12 +21,21 @@ struct ListedKey {
   bool isValid() const { return revoked == 0 && !expired; }
 };
 
+// See RefusedKey in keys.capnp.
+struct RefusedPeer {
+  std::string host, name, reason;
+  uint64_t keyId = 0;
+  uint32_t generation = 0;
+  auth::Role role = auth::Role::kClient;
+};
+
 // Every method throws Failure. Those that return a number return the version of the policy.
 class KeyClient {
  public:
   explicit KeyClient(const Mount& mount) : mount_(mount) {}
 
   auth::Policy policy() const;
+  std::vector<RefusedPeer> refused() const;
   // By name, and the oldest first. An empty name lists all.
   std::vector<ListedKey> list(const std::string& name = {}) const;
 

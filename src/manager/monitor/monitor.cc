@@ -27,6 +27,7 @@ namespace {
 constexpr const char* kDefaultWebListen = "127.0.0.1:7170";
 constexpr std::chrono::seconds kProbeEvery{60};
 constexpr std::chrono::minutes kClocksEvery{10};
+constexpr int kChecksPerKeyCheck = 3;
 constexpr Milliseconds kFinishWait{300};
 
 bool isWebOff(const std::string& at) {
@@ -174,19 +175,30 @@ class Monitor::Impl {
   }
 
   // A reading makes every OSS sample its host's counters for a minute.
-  std::vector<tfs::HealthFinding> checkClocks(const tfs::Mount& mount,
-                                              const tfs::ClusterSurvey& survey) {
+  tfs::CheckResult checkClocks(const tfs::Mount& mount, const tfs::ClusterSurvey& survey) {
     if (Clock::now() < nextClockCheck_ || !survey.status.error.empty()) return skews_;
-    skews_ = tfs::diagnoseClocks(tfs::readClocks(mount, survey));
-    nextClockCheck_ = Clock::now() + (skews_.empty() ? kClocksEvery : kProbeEvery);
+    skews_ = tfs::checkClockSkew(mount, survey);
+    nextClockCheck_ = Clock::now() + (skews_.findings.empty() ? kClocksEvery : kProbeEvery);
     return skews_;
+  }
+
+  // It can list all keys and all sessions. A failure does not end the alerts of the last result.
+  tfs::CheckResult checkKeys(const tfs::Mount& mount, const tfs::ClusterSurvey& survey) {
+    if (keyChecks_++ % kChecksPerKeyCheck != 0) return keys_;
+    auto result = tfs::checkKeys(mount, survey);
+    if (result.hasFailed) result.findings = keys_.findings;
+    return keys_ = std::move(result);
   }
 
   Milliseconds checkHealth() {
     const tfs::Mount mount = present();
-    HealthSnapshot health{.report = tfs::examineHealth(
-                              mount, [this](const auto& status) { return probe(status); },
-                              [&](const auto& survey) { return checkClocks(mount, survey); })};
+    // This process is a manager, also before MDT0 has heard of it.
+    const tfs::HealthChecks checks{
+        .probe = [this](const auto& status) { return probe(status); },
+        .clocks = [this](const auto& at, const auto& survey) { return checkClocks(at, survey); },
+        .keys = [this](const auto& at, const auto& survey) { return checkKeys(at, survey); },
+        .manager = [](const auto&, const auto&) { return tfs::CheckResult(); }};
+    HealthSnapshot health{.report = tfs::examineHealth(mount, checks)};
     if (health.report.survey.status.error.empty())
       if (auto reply = tfs::askManager(mount); !reply.error)
         health.managers = std::move(reply.status);
@@ -220,7 +232,8 @@ class Monitor::Impl {
   // Of the two loops.
   std::map<uint32_t, std::string> unreachable_;
   Clock::time_point nextProbe_;
-  std::vector<tfs::HealthFinding> skews_;
+  tfs::CheckResult skews_, keys_;
+  uint64_t keyChecks_ = 0;
   Clock::time_point nextClockCheck_ = Clock::now() + kProbeEvery;
   std::optional<activity::View> lastView_;
   std::vector<std::future<void>> loops_;

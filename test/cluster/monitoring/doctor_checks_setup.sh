@@ -40,8 +40,10 @@ require "len(j) == 2" cat trainfs-bundle/osts.json
 status=0
 user_tfs doctor "$mnt" >"$WORK/text" || status=$?
 { [ $status = 13 ] && grep -q "only root or an admin key" "$WORK/text"; } || fail "a user got status $status: $(cat "$WORK/text")"
+! grep "no problems found" "$WORK/text" || fail "doctor is satisfied although it could not look"
 
 minicluster kill ost0
 await_degraded
-require "j['findings'][0]['kind'] == 'ost_down'" "$tfs" doctor -d 2 --json "$mnt"
+require "j['findings'][0]['kind'] == 'ost_down' and any(c['check'] == 'disks' and 'OST0000' in c['reason'] for c in j['unchecked'])" \
+  "$tfs" doctor -d 2 --json "$mnt"
 minicluster start ost0

@@ -189,6 +189,9 @@ int execute(const ScrubRequest& request, const Mount& mount) {
       return failure(kScrub.name, "there is no " + targetLabel(mount.fsname, "OST", index), ENOENT);
   if (!request.start) return printScrubStatus(request, mount, status), 0;
   if (const int code = reportError(kScrub, startScrub(mount, request.osts))) return code;
+  if (std::ranges::none_of(status.osts, &TargetStatus::active))
+    return failure(kScrub.name, "no OST is up, so nothing is scrubbed; see 'tfs health'",
+                   EHOSTDOWN);
   for (const auto& ost : status.osts)
     if (request.covers(ost.index) && !ost.active && !isLost(status, ost))
       warning(kScrub.name,

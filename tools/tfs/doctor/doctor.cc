@@ -11,6 +11,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
+#include "admin/health/health_report.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -34,7 +35,8 @@ struct DoctorRequest {
 const char* resultOf(const Examination& exam, const DoctorCheck& check) {
   const auto worst = std::ranges::find(exam.findings, check.name, &DoctorFinding::check);
   if (worst != exam.findings.end()) return worst->isProblem() ? "problem" : "advice";
-  return check.wasRun ? "ok" : "skipped";
+  if (!check.wasRun) return "skipped";
+  return check.gaps.empty() ? "ok" : "partial";
 }
 
 std::string bottleneckOf(const Examination& exam) {
@@ -43,13 +45,35 @@ std::string bottleneckOf(const Examination& exam) {
   return {};
 }
 
+// Checks with the same reason share a line.
+std::string uncheckedText(const Examination& exam) {
+  std::vector<Unchecked> lines;
+  for (const auto& each : exam.unchecked()) {
+    const auto same = std::ranges::find(lines, each.reason, &Unchecked::reason);
+    if (same == lines.end())
+      lines.push_back(each);
+    else
+      same->check += ", " + each.check;
+  }
+  std::string text = lines.empty() ? "" : "\nNot checked\n";
+  for (const auto& line : lines) text += "  " + printable(line.check + ": " + line.reason) + "\n";
+  return text;
+}
+
+std::string verdictOf(const Examination& exam) {
+  const auto problems = std::ranges::count_if(exam.findings, &DoctorFinding::isProblem);
+  if (problems != 0) return fmt::format("{} problem{}", problems, problems == 1 ? "" : "s");
+  const auto open = std::ranges::count_if(
+      exam.checks, [](const DoctorCheck& check) { return !check.wasRun || !check.gaps.empty(); });
+  if (open == 0) return "no problems found";
+  return fmt::format("{} of {} checks could not be completed; the others found no problem", open,
+                     exam.checks.size());
+}
+
 std::string headline(const Examination& exam) {
   using namespace activity;
   const Observation& seen = exam.seen;
-  const auto problems = std::ranges::count_if(exam.findings, &DoctorFinding::isProblem);
-  std::string text = seen.mount.fsname + ": ";
-  text += problems == 0 ? "no problems found"
-                        : fmt::format("{} problem{}", problems, problems == 1 ? "" : "s");
+  std::string text = seen.mount.fsname + ": " + verdictOf(exam);
   if (const auto bottleneck = bottleneckOf(exam); !bottleneck.empty())
     text += "; bottleneck: " + bottleneck;
   text = printable(text) + "\n";
@@ -85,8 +109,8 @@ std::string reportText(const Examination& exam) {
   }
   std::vector<TableRow> rows;
   for (const auto& check : exam.checks)
-    rows.push_back({resultOf(exam, check), check.name, check.detail});
-  text += "\nChecks\n";
+    rows.push_back({resultOf(exam, check), check.name, check.wasRun ? check.detail : "see above"});
+  text += uncheckedText(exam) + "\nChecks\n";
   for (const auto& line : layOutTable(rows, "lll")) text += "  " + line + "\n";
   return advice.empty() ? text : text + "\nAdvice\n" + advice;
 }
@@ -119,6 +143,7 @@ nlohmann::json reportJson(const Examination& exam) {
       {"findings", problems},
       {"advice", advice},
       {"checks", checks},
+      {"unchecked", uncheckedJson(exam.unchecked())},
       {"servers", servers}};
 }
 
@@ -180,7 +205,8 @@ constexpr const char* kDoctorHelp = R"(Usage: tfs doctor [OPTION]... [PATH|SOURC
 Watches the file system for a few seconds, and names the bottleneck with the evidence and a remedy.
 Run it while the slow job runs, as root or with an admin key. It checks health, disks, the network,
 memory, the MDS, FUSE, access patterns, striping, caches, balance, the placement of copies, readiness
-for failover, write-behind, clocks and kernel features. It changes nothing.
+for failover, write-behind, clocks and kernel features. It names each check that it could not
+complete, and changes nothing.
 
 The exit status is 0 if it finds no problem, 1 if it finds one, and 2 if the file system is
 unavailable. Advice does not count as a problem.

@@ -31,6 +31,59 @@ void checkHealth(Examination& exam) {
       {"health", exam.status.error.empty()
                      ? fmt::format("{} of {} OSTs are up", up, exam.status.osts.size())
                      : "MDT0000 does not respond"});
+  for (const auto& each : exam.seen.uncheckedHealth)
+    exam.checks.back().gaps.push_back(each.check + ": " + each.reason);
+}
+
+using CheckNames = std::initializer_list<const char*>;
+
+void skipChecks(Examination& exam, CheckNames names, const std::string& reason) {
+  for (const char* name : names) {
+    std::erase_if(exam.checks, [name](const DoctorCheck& check) { return check.name == name; });
+    exam.checks.push_back({name, reason, false});
+  }
+}
+
+void addGap(Examination& exam, CheckNames names, const std::string& gap) {
+  for (auto& check : exam.checks)
+    if (check.wasRun && std::ranges::count(names, check.name) != 0) check.gaps.push_back(gap);
+}
+
+void noteUnreadServers(Examination& exam, const char* kind,
+                       const std::map<uint32_t, ObservedServer>& servers, CheckNames names) {
+  std::vector<std::string> unread;
+  for (const auto& [index, server] : servers) {
+    const auto* ost = kind[0] == 'O' ? findOst(exam.status, index) : nullptr;
+    if (!server.whyUnread.empty() && (ost == nullptr || !isLost(exam.status, *ost)))
+      unread.push_back(
+          fmt::format("{} ({})", targetLabel(exam.status.fsname, kind, index), server.whyUnread));
+  }
+  if (!unread.empty()) addGap(exam, names, "no statistics from " + listSome(unread));
+}
+
+// A check that had nothing to look at finds nothing, which must not count as a good result.
+void noteGaps(Examination& exam) {
+  const Observation& seen = exam.seen;
+  if (seen.error != 0) {
+    skipChecks(
+        exam,
+        {"load", "disks", "network", "memory", "metadata", "fuse", "access", "striping", "cache"},
+        seen.whyNoLoad);
+    addGap(exam, {"clocks"}, "the OSSs and the mounts: " + seen.whyNoLoad);
+    addGap(exam, {"failover"}, "the manager: " + seen.whyNoLoad);
+  } else if (seen.mounts.empty()) {
+    skipChecks(exam, {"fuse", "access", "striping", "cache", "kernel"}, "no mount has reported");
+    addGap(exam, {"disks", "network"}, "latencies: no mount has reported");
+  }
+  if (!exam.status.error.empty())
+    skipChecks(exam, {"balance", "placement", "failover", "write-behind", "clocks", "kernel"},
+               seen.whyNoLoad);
+  if (seen.survey.isOnlyThroughMount)
+    addGap(exam, {"failover", "clocks"}, "the MDSs: this command cannot connect to them");
+  noteUnreadServers(exam, "OST", seen.osts, {"disks", "network", "memory", "clocks"});
+  noteUnreadServers(exam, "MDT", seen.mdts, {"metadata", "memory"});
+  if (!seen.whyNoManagerStatus.empty())
+    addGap(exam, {"failover"}, "the manager: " + seen.whyNoManagerStatus);
 }
 
 // A fault that a thousand nodes share must not fill the screen.
@@ -52,9 +105,7 @@ void keepFirstOfEachKind(std::vector<DoctorFinding>& findings) {
 }  // namespace
 
 Examination::Examination(const Observation& seen)
-    : seen(seen),
-      status(seen.survey.status),
-      place(shellWord(seen.mount.point.empty() ? seen.mount.source : seen.mount.point)) {}
+    : seen(seen), status(seen.survey.status), place(shellWord(seen.mount.place())) {}
 
 std::string Examination::ostName(uint32_t index) const {
   return targetLabel(status.fsname, "OST", index);
@@ -63,6 +114,15 @@ std::string Examination::ostName(uint32_t index) const {
 std::string Examination::nodeOfOst(uint32_t index) const {
   const auto* ost = findOst(status, index);
   return ost == nullptr ? "its node" : ost->nodeName();
+}
+
+std::vector<Unchecked> Examination::unchecked() const {
+  std::vector<Unchecked> all;
+  for (const auto& check : checks) {
+    if (!check.wasRun) all.push_back({check.name, check.detail});
+    for (const auto& gap : check.gaps) all.push_back({check.name, gap});
+  }
+  return all;
 }
 
 // Prefetching makes more requests than there are threads, so the parts of the servers are scaled to
@@ -103,10 +163,9 @@ Examination examine(const Observation& seen) {
   if (seen.error == 0) {
     checkResources(exam);
     checkApplications(exam);
-  } else {
-    exam.checks.push_back({"load", seen.whyNoLoad, false});
   }
   if (exam.status.error.empty()) checkSetup(exam);
+  noteGaps(exam);
   std::ranges::sort(exam.findings, {}, [](const DoctorFinding& finding) {
     return std::tuple(finding.rank, -finding.weight, finding.check, finding.kind, finding.target);
   });

@@ -43,6 +43,7 @@ struct DoctorFinding : FindingKind {
 struct DoctorCheck {
   std::string name, detail;
   bool wasRun = true;
+  std::vector<std::string> gaps = {};  // what a check that has run could not look at, and why
 };
 
 class Examination {
@@ -59,6 +60,8 @@ class Examination {
 
   std::string ostName(uint32_t index) const;
   std::string nodeOfOst(uint32_t index) const;
+  // The checks that did not run, and the gaps of the others.
+  std::vector<Unchecked> unchecked() const;
 };
 
 // Where the threads of the jobs spend the time in which they wait.

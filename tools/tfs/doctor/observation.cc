@@ -41,7 +41,11 @@ ServerReadings readServers(const Mount& mount) {
 ObservedServer compareServer(const std::string& name, ServerReadings& before, ServerReadings& now) {
   const ServerStats &first = before[name], &last = now[name];
   ObservedServer server{.timedOut = first.error.code == ETIMEDOUT || last.error.code == ETIMEDOUT};
-  if (first.text.empty() || last.text.empty()) return server;
+  if (first.text.empty() || last.text.empty()) {
+    const Failure& error = last.error ? last.error : first.error;
+    server.whyUnread = error ? error.message : "no reply";
+    return server;
+  }
   server.stats = parseStats(last.text).since(parseStats(first.text));
   server.load = loadBetween(parseHostValues(first.text), parseHostValues(last.text));
   return server;
@@ -142,7 +146,10 @@ Failure observeLoad(Observation& seen, std::chrono::seconds duration) {
   seen.seconds = std::max(static_cast<double>(seen.change.uptimeMilliseconds) / 1000, 1e-3);
   compareMounts(seen, first.view);
   locateFiles(seen);
-  if (auto reply = askManager(mount); !reply.error) seen.manager = std::move(reply.status);
+  auto reply = askManager(mount);
+  if (!reply.error) seen.manager = std::move(reply.status);
+  // An MDS that is too old for a manager needs none.
+  if (reply.error.code != EOPNOTSUPP) seen.whyNoManagerStatus = reply.error.message;
   return {};
 }
 
@@ -163,7 +170,8 @@ std::optional<std::string> writablePath(const Mount& mount, const std::vector<Mo
 
 Observation observe(const Mount& mount, std::chrono::seconds duration) {
   auto report = examineHealth(mount);
-  Observation seen{mount, std::move(report.survey), std::move(report.findings)};
+  Observation seen{mount, std::move(report.survey), std::move(report.findings),
+                   std::move(report.unchecked)};
   const auto error = seen.survey.status.error.empty()
                          ? observeLoad(seen, duration)
                          : Failure(ENOTCONN, "MDT0000 does not respond");

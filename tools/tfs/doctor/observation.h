@@ -21,7 +21,8 @@ struct ObservedServer {
   bool timedOut = false;  // a request for its statistics did
   Stats stats = {};       // the change
   HostLoad load = {};
-  int64_t clockAheadMs = 0;  // of MDT0's leader; only for OSTs
+  int64_t clockAheadMs = 0;    // of MDT0's leader; only for OSTs
+  std::string whyUnread = {};  // not empty: the rest is unknown
 };
 
 struct ObservedMount {
@@ -41,6 +42,7 @@ struct Observation {
   Mount mount;
   ClusterSurvey survey = {};
   std::vector<HealthFinding> health = {};
+  std::vector<Unchecked> uncheckedHealth = {};
   // The rest is empty, and `whyNoLoad` says why, if the load could not be observed.
   int error = 0;
   std::string whyNoLoad = {};
@@ -49,6 +51,7 @@ struct Observation {
   std::vector<ObservedMount> mounts = {};
   std::map<uint32_t, ObservedServer> osts = {}, mdts = {};
   std::optional<ManagerStatus> manager = {};
+  std::string whyNoManagerStatus = {};
   // By inode, the busy files that no writable mount of this node shows: their paths from the top of
   // the file system. Empty: the MDS knows none.
   std::map<uint64_t, std::string> filesElsewhere = {};

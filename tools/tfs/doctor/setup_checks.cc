@@ -8,6 +8,7 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
+#include "admin/health/manager_health.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
 #include "striping/fill_groups.h"
@@ -122,7 +123,7 @@ void checkMdtFailover(Examination& exam, const MdtSurvey& mdt) {
 void checkFailover(Examination& exam) {
   const ClusterStatus& status = exam.status;
   for (const auto& mdt : exam.seen.survey.mdts)
-    if (!mdt.replicas.empty()) checkMdtFailover(exam, mdt);
+    if (!mdt.replicas.empty() && !exam.seen.survey.isOnlyThroughMount) checkMdtFailover(exam, mdt);
   const size_t replicas = exam.seen.survey.mdts.front().replicas.size();
   const Mount& mount = exam.seen.mount;
   if (!mount.point.empty() && replicas > 1 && mountFrom(mount.source).servers.size() == 1)
@@ -135,8 +136,9 @@ void checkFailover(Examination& exam) {
            "while an OST is down, reads of its files wait",
            "for new files: tfs set_param copies=3 " + exam.place);
   if (const auto& manager = exam.seen.manager;
-      manager && manager->active.empty() && !manager->electing)
-    advise(exam, "failover", "no_manager", status.fsname, "no trainfs-manager is running",
+      manager && manager->active.empty() && !manager->electing &&
+      std::ranges::count(exam.findings, kNoManagerKind, &DoctorFinding::kind) == 0)
+    advise(exam, "failover", kNoManagerKind, status.fsname, "no trainfs-manager is running",
            "there are no alerts, and nothing is drained, rebalanced or tiered",
            "systemctl enable --now trainfs-manager@NAME");
   exam.checks.push_back(
@@ -170,7 +172,8 @@ void checkClocks(Examination& exam) {
         aheadMs["the MDS at " + hostPortText(replica.address)] =
             *replica.clockAheadMs - *leader->clockAheadMs;
   for (const auto& [index, server] : exam.seen.osts)
-    aheadMs["the OSS on " + exam.nodeOfOst(index)] = server.clockAheadMs;
+    if (server.whyUnread.empty())
+      aheadMs["the OSS on " + exam.nodeOfOst(index)] = server.clockAheadMs;
   for (const auto& mount : exam.seen.mounts)
     aheadMs["the mount " + mount.name] =
         static_cast<int64_t>(mount.fact("clock_ahead_ms") - mount.fact("clock_behind_ms"));

@@ -3,8 +3,8 @@
 #include <cstdio>
 
 #include "admin/cluster/key_choice.h"
+#include "admin/services/auth_survey.h"
 #include "admin/services/key_client.h"
-#include "tfs/keys/auth_survey.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"
 #include "tfs/keys/key_values.h"

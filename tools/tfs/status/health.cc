@@ -62,8 +62,10 @@ void printReport(const Mount& mount, const HealthReport& report) {
     replicas += mdt.replicas.size();
     replicasUp += mdt.upCount();
   }
-  std::printf("%s is %s (MDT replicas up: %zu of %zu", printable(mount.fsname).c_str(),
-              kStateNames[report.state()], replicasUp, replicas);
+  const auto up =
+      report.survey.isOnlyThroughMount ? "unknown" : fmt::format("{} of {}", replicasUp, replicas);
+  std::printf("%s is %s (MDT replicas up: %s", printable(mount.fsname).c_str(),
+              kStateNames[report.state()], up.c_str());
   if (status.error.empty())
     std::printf(", OSTs up: %td of %zu, clients: %zu",
                 std::ranges::count_if(status.osts, &TargetStatus::isWritable), status.osts.size(),
@@ -74,6 +76,8 @@ void printReport(const Mount& mount, const HealthReport& report) {
   std::puts(")");
   for (const auto& job : backup::statusIn(status.config))
     std::puts(describeBackupAges(job, std::time(nullptr)).c_str());
+  for (const auto& each : report.unchecked)
+    warning(kHealth.name, "not checked: " + each.check + ": " + each.reason);
   for (const auto& finding : report.findings)
     std::printf("\n%s: %s\n  cause:  %s\n  effect: %s\n  remedy: %s\n",
                 kSeverityNames[static_cast<int>(finding.severity)],
@@ -116,9 +120,10 @@ int runHealth(int argc, char** argv) {
 
 constexpr const char* kHealthHelp = R"(Usage: tfs health [--wait SECONDS] [--json] [PATH|SOURCE]
 Checks quorum, leaders, replica lag, OSTs, the copies of file data, scrub results, refused targets,
-connection limits, space, versions and authentication. Each finding names the target, the cause, the
-effect and a remedy. PATH is any path on the file system (default: all that are mounted). With a
-SOURCE, HOST[,HOST...]:/FSNAME, no mount is needed.
+connection limits, space, versions, keys and the manager. Each finding names the target, the cause,
+the effect and a remedy. It also names the checks that it could not make. PATH is any path on the
+file system (default: all that are mounted). With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is
+needed.
 
 The exit status is 0 if the file system is healthy, 1 if it is degraded and 2 if it is unavailable.
 

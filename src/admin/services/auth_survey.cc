@@ -1,4 +1,4 @@
-#include "tfs/keys/auth_survey.h"
+#include "admin/services/auth_survey.h"
 
 #include <algorithm>
 #include <cerrno>

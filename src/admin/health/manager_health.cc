@@ -1,0 +1,70 @@
+#include "admin/health/manager_health.h"
+
+#include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
+
+#include "admin/services/manager_client.h"
+#include "backup/snapshot_schedules.h"
+#include "backup/status.h"
+
+namespace trainfs::tfs {
+namespace {
+
+struct ManagerWork {
+  std::vector<std::string> needs, effects;
+  Severity severity = Severity::kNotice;
+
+  void add(bool exists, Severity ofThis, const char* need, const char* effect) {
+    if (!exists) return;
+    needs.emplace_back(need);
+    effects.emplace_back(effect);
+    severity = std::max(severity, ofThis);
+  }
+};
+
+// Some work is only a notice: cron can run the backups, a drain of replicated data needs no
+// manager, and an automatic rebalance may never be due.
+ManagerWork workForManager(const ClusterConfig& config, bool isRebalancing) {
+  using enum Severity;
+  ManagerWork work;
+  work.add(!config.tiers.empty(), kDegraded, "tiers", "no file changes its tier");
+  work.add(!backup::schedulesIn(config).empty(), kDegraded, "snapshot schedules",
+           "no scheduled snapshot is made");
+  work.add(isRebalancing, kDegraded, "a rebalance", "the rebalance does not advance");
+  work.add(!backup::statusIn(config).empty(), kNotice, "backups",
+           "backups are made only by tfs backup run");
+  work.add(!config.draining.empty(), kNotice, "a drain",
+           "files with one copy stay on the draining OSTs");
+  work.add(config.valueOf(kAutoRebalance, 0) != 0, kNotice, "auto-rebalance",
+           "no rebalance starts");
+  return work;
+}
+
+}  // namespace
+
+CheckResult checkManager(const Mount& mount, const ClusterSurvey& survey) {
+  const ClusterConfig& config = survey.status.config;
+  const bool isNeeded = !workForManager(config, false).needs.empty();
+  // Only MDT0 can tell whether the stored rebalance is still running.
+  if (!isNeeded && config.managerJobs.empty()) return {};
+  if (auto obstacle = whyNoAdminCheck(mount, survey); !obstacle.empty())
+    return {{}, {{kManagerCheck, std::move(obstacle)}}};
+  const auto* leader = survey.mdts.front().leader();
+  const auto reply = askManager(leader == nullptr ? mount : mount.withServers({leader->address}));
+  if (reply.error) return {{}, {{kManagerCheck, reply.error.message}}};
+  const auto work = workForManager(config, reply.status.rebalance.isRunning());
+  if (!reply.status.active.empty() || work.needs.empty()) return {};
+  if (reply.status.electing)
+    return {{}, {{kManagerCheck, "MDT0000 is still waiting for a manager to become active"}}};
+  return {{{.severity = work.severity,
+            .kind = kNoManagerKind,
+            .target = survey.status.fsname,
+            .cause = fmt::format("no trainfs-manager is running, but the file system has: {}",
+                                 fmt::join(work.needs, ", ")),
+            .effect = fmt::format("{}; no alerts are sent", fmt::join(work.effects, "; ")),
+            .remedy = "on a node with the admin key: systemctl enable --now trainfs-manager@NAME; "
+                      "if one was started, read its log: journalctl -u 'trainfs-manager@*'"}},
+          {}};
+}
+
+}  // namespace trainfs::tfs
