@@ -31,17 +31,31 @@ int forEachMount(const char* command, const std::vector<std::string>& paths,
   return failures.firstError();
 }
 
+bool isSource(const std::string& word) {
+  const size_t colon = word.find(":/");
+  return colon != std::string::npos && word.find('/') == colon + 1;
+}
+
+int forEachPlace(const char* command, const std::vector<std::string>& words,
+                 const std::function<int(const Mount&)>& use) {
+  if (words.empty() && trainfsMounts().empty())
+    return failure(command, "no trainfs file system is mounted; name one as HOST:/FSNAME", ENODEV);
+  if (std::ranges::none_of(words, isSource)) return forEachMount(command, words, use);
+  return firstErrorOf(words, [&](const std::string& word) {
+    if (!isSource(word)) return forEachMount(command, {word}, use);
+    if (word.find('@') < word.find(":/")) {
+      std::vector<HostPort> servers;
+      const auto wrong = parseServerList(word.substr(0, word.find(":/")), servers);
+      if (!wrong.empty()) return usageError(command, wrong);
+    }
+    return use(withLocalRelay(mountFrom(word)));
+  });
+}
+
 int forEachSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use) {
-  bool isSource = words.size() == 1 && words[0][0] != '/' && words[0].find(":/") != words[0].npos;
-  if (isSource && words[0].find('@') < words[0].find(":/")) {
-    std::vector<HostPort> servers;
-    const auto wrong = parseServerList(words[0].substr(0, words[0].find(":/")), servers);
-    if (!wrong.empty()) return usageError(command, wrong);
-  }
-  if (isSource) return use(withLocalRelay(mountFrom(words[0])));
   std::vector<Mount> distinct;
-  int result = forEachMount(command, words, [&](const Mount& mount) {
+  int result = forEachPlace(command, words, [&](const Mount& mount) {
     auto isSame = [&](const Mount& other) {
       return other.fsname == mount.fsname &&
              std::ranges::find_first_of(other.servers, mount.servers) != other.servers.end();
@@ -69,7 +83,7 @@ int withOneSource(const char* command, const std::vector<std::string>& words,
 
 int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
                       const std::function<int(const Mount&, const ClusterStatus&)>& use) {
-  return forEachMount(command, paths, [&use](const Mount& mount) {
+  return forEachPlace(command, paths, [&use](const Mount& mount) {
     return use(mount, askCluster(mount, kStatusOsts | kStatusRefused));
   });
 }
@@ -82,7 +96,7 @@ ClusterStatus askClusterAt(const std::string& path, StatusSections sections) {
 }
 
 int unreachable(const char* command, const Mount& mount, const ClusterStatus& status) {
-  return failure(command, mount.point + ": cannot query the MDS: " + status.error, ENOTCONN);
+  return failure(command, mount.place() + ": cannot query the MDS: " + status.error, ENOTCONN);
 }
 
 }  // namespace trainfs::tfs

@@ -15,8 +15,14 @@ namespace trainfs::tfs {
 int forEachMount(const char* command, const std::vector<std::string>& paths,
                  const std::function<int(const Mount&)>& use);
 
-// The same; instead of paths one may say what is mounted, HOST[,HOST...]:/FSNAME, also where it is
-// not. A file system that is mounted several times is used once.
+// True for HOST[,HOST...]:/FSNAME[/DIRECTORY], and for mistakes that look like it.
+bool isSource(const std::string& word);
+
+// As forEachMount(), but each word may also be a source, which needs no mount.
+int forEachPlace(const char* command, const std::vector<std::string>& words,
+                 const std::function<int(const Mount&)>& use);
+
+// The same, but a file system that is mounted several times is used once.
 int forEachSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use);
 
@@ -24,7 +30,7 @@ int forEachSource(const char* command, const std::vector<std::string>& words,
 int withOneSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use);
 
-// As forEachMount(), with its status without the chains (whose `error` may be set).
+// As forEachPlace(), with its status without the chains (whose `error` may be set).
 int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
                       const std::function<int(const Mount&, const ClusterStatus&)>& use);
 

@@ -1,6 +1,7 @@
 // tfs changelog, changelog_register, changelog_deregister, changelog_clear.
 #include "admin/services/changelog_client.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <chrono>
@@ -15,6 +16,7 @@
 #include "admin/cluster/mounts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/access/sources.h"
 #include "tfs/admin/changelog_format.h"
 #include "tfs/cli/command_line.h"
 
@@ -33,15 +35,37 @@ bool parseMdtName(const std::string& name, std::string& fsname, uint16_t& index)
   return std::from_chars(end - 4, end, index, 16).ptr == end;
 }
 
-// By its name, or as the first of the file system that a path lies on. ENODEV: not mounted here.
+// Only MDT0 knows the servers of the others.
+int findServersOfMdt(const Command& command, const Mount& mount, ChangelogMdt& mdt) {
+  mdt.name = targetLabel(mount.fsname, "MDT", mdt.index);
+  mdt.mount = mount;
+  if (mdt.index == 0) return 0;
+  const auto [error, mdts] = askMdts(mount);
+  if (!error.empty()) return reportError(command, noReply(error));
+  const auto found = std::ranges::find(mdts, mdt.index, &Mount::mdt);
+  if (found == mdts.end()) return failure(command.name, "there is no " + mdt.name, ENODEV);
+  mdt.mount = *found;
+  return 0;
+}
+
+// By its name, or as the first of the file system that a path lies on or a source names. ENODEV:
+// not mounted here.
 int findMdt(const Command& command, const std::string& word, ChangelogMdt& mdt) {
-  auto mounts = trainfsMounts();
   std::string fsname;
-  mdt.name = word;
+  if (isSource(word)) {
+    uint16_t index = 0;
+    const bool namesMdt = parseMdtName(word, fsname, index);
+    mdt.index = namesMdt ? index : 0;
+    return withOneSource(command.name, {namesMdt ? fsname : word},
+                         [&](const Mount& mount) { return findServersOfMdt(command, mount, mdt); });
+  }
+  auto mounts = trainfsMounts();
   if (parseMdtName(word, fsname, mdt.index)) {
     for (auto& mount : mounts)
-      if (mount.fsname == fsname) return mdt.mount = withPresentServers(mount), 0;
-    return failure(command.name, "the file system of " + word + " is not mounted here", ENODEV);
+      if (mount.fsname == fsname) return findServersOfMdt(command, withPresentServers(mount), mdt);
+    return failure(command.name,
+                   "the file system of " + word + " is not mounted here; name it as HOST:/" + word,
+                   ENODEV);
   }
   const Mount* mount = mountOf(mounts, word);
   if (mount == nullptr)
@@ -211,7 +235,7 @@ changelog_register. A user must clear the records that it has processed, or the 
 deregisters it.
 
 MDT is a name such as trainfs-MDT0000, or a path, which selects the first MDT of its file system.
-The file system must be mounted on this node, although tfs queries the MDS directly.
+Without a mount, write HOST[,HOST...]:/trainfs-MDT0000, or HOST[,HOST...]:/trainfs for the first.
 
   -f, --follow           wait for new records until interrupted
   -u, --users            list the registered users and the last record that each has cleared

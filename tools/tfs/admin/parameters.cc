@@ -8,6 +8,7 @@
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/services/config_client.h"
+#include "tfs/access/manager_warning.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
 #include "trainfs/base/values.h"
@@ -162,8 +163,11 @@ int runSetParam(int argc, char** argv) {
                                      "must contain a slash)");
   if (assignments.empty()) return usageError(command, "NAME=VALUE must be specified");
   return forEachSource(command, words, [&](const Mount& mount) {
-    for (auto& assignment : assignments)
+    for (auto& assignment : assignments) {
       if (int code = reportError(kSetParam, assign(mount, assignment))) return code;
+      if (assignment.name == kAutoRebalance.name && assignment.value.value_or(0) != 0)
+        warnIfNoManager(command, mount, "no rebalance starts");
+    }
     return 0;
   });
 }

@@ -4,6 +4,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "admin/cluster/mount_attributes.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -11,6 +12,7 @@
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
 #include "snapshot/entries.h"
+#include "tfs/access/manager_warning.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_options.h"
 #include "tfs/backup/restore_verbs.h"
@@ -47,6 +49,12 @@ void printBackupResult(const BackupRequest& request, const nlohmann::json& all,
     for (const auto& line : layOutTable(rows, alignment)) std::puts(line.c_str());
 }
 
+void warnOfUnscheduledBackups(const backup::Policy& policy) {
+  const auto mounts = trainfsMounts();
+  if (const Mount* mount = mountOf(mounts, policy.source))
+    warnIfNoManager(kBackup.name, withPresentServers(*mount), "backups are not made on schedule");
+}
+
 int runBackupPlan(const backup::Policy& policy, const BackupRequest& request) {
   TotalsByClass totals;
   {
@@ -74,6 +82,7 @@ int runBackupPlan(const backup::Policy& policy, const BackupRequest& request) {
   for (const auto& each : policy.classes) add(each);
   add(policy.checkpoint);
   printBackupResult(request, all, rows, "lrrlll");
+  warnOfUnscheduledBackups(policy);
   return 0;
 }
 
@@ -136,6 +145,8 @@ int runBackupRun(const backup::Policy& policy, const BackupRequest& request) {
   };
   const int code = runBackups(policy, request, {warningsOf(kBackup.name), stored, failed});
   if (request.json) printJson(all);
+  // With --due, the manager or cron is the caller.
+  if (code == 0 && !request.onlyDue) warnOfUnscheduledBackups(policy);
   return code;
 }
 

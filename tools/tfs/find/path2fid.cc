@@ -9,6 +9,7 @@
 #include "admin/cluster/mounts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/access/unmounted.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/layout/layout_format.h"
 
@@ -36,16 +37,25 @@ struct PathRequest {
 };
 
 int printFid(const std::string& path, const PathRequest& request, bool several,
-             nlohmann::json& all) {
+             UnmountedFiles& unmounted, nlohmann::json& all) {
   const char* name = kPath2fid.name;
-  struct stat status{};
-  if (lstat(path.c_str(), &status) != 0) return pathFailure(name, path, errno);
-  const Mount* mount = mountOf(request.mounts, path);
-  if (mount == nullptr) return notOnTrainfs(name, path);
-  InodeId inode{status.st_ino};
+  InodeId inode;
+  const Mount* mount = nullptr;
+  Volume* volume = nullptr;
+  if (namesUnmountedFile(path)) {
+    const auto opened = unmounted.open(path, false);
+    inode = opened.file.inode;
+    volume = &opened.volume;
+  } else {
+    struct stat status{};
+    if (lstat(path.c_str(), &status) != 0) return pathFailure(name, path, errno);
+    mount = mountOf(request.mounts, path);
+    if (mount == nullptr) return notOnTrainfs(name, path);
+    inode = {status.st_ino};
+  }
   std::vector<NameOf> names;
   if (request.parents) {
-    auto found = readNames(mount->point, inode);
+    auto found = volume != nullptr ? volume->names(inode) : readNames(mount->point, inode);
     if (const int code = found.errnoOrZero())
       return pathFailure(name, path, code, fidLookupError(code));
     names = *std::move(found);
@@ -77,8 +87,11 @@ int runPath2fid(int argc, char** argv) {
   if (paths.empty()) return usageError(kPath2fid.name, "PATH must be specified");
   request.mounts = trainfsMounts();
   nlohmann::json all = nlohmann::json::array();
-  const int result = firstErrorOf(
-      paths, [&](auto& path) { return printFid(path, request, paths.size() > 1, all); });
+  UnmountedFiles unmounted;
+  const int result = firstErrorOf(paths, [&](auto& path) {
+    return reportingFailures(
+        kPath2fid.name, [&] { return printFid(path, request, paths.size() > 1, unmounted, all); });
+  });
   if (request.json) printJson(all);
   return result;
 }
@@ -88,6 +101,7 @@ int runPath2fid(int argc, char** argv) {
 struct FidRequest {
   bool printFid = false, nameOnly = false, nul = false, json = false;
   std::vector<Mount> mounts;  // of one name: they may show different parts of a file system
+  Volume* volume = nullptr;   // for a source, which then stands in for the point of the one mount
 };
 
 std::string pathInMount(const NameOf& name, const Mount& mount, const FidRequest& request) {
@@ -97,8 +111,8 @@ std::string pathInMount(const NameOf& name, const Mount& mount, const FidRequest
 }
 
 // Of what the mount shows; never none.
-Result<std::vector<NameOf>> namesOn(const Mount& mount, InodeId inode) {
-  auto names = readNames(mount.point, inode);
+Result<std::vector<NameOf>> namesOn(const Mount& mount, Volume* volume, InodeId inode) {
+  auto names = volume != nullptr ? volume->names(inode) : readNames(mount.point, inode);
   if (!names) return names;
   std::erase_if(*names, [&](const NameOf& found) {
     return !found.path.empty() && !isBelow(found.path, mount.root);
@@ -113,10 +127,10 @@ int printPaths(const std::string& text, const FidRequest& request, nlohmann::jso
   if (!parseFid(text, inode))
     return failure(name, "'" + text + "' is not a FID such as [0x0:0x2:0x0]", EINVAL);
   const Mount* mount = &request.mounts.front();
-  auto names = namesOn(*mount, inode);
+  auto names = namesOn(*mount, request.volume, inode);
   for (size_t i = 1; !names && i < request.mounts.size(); i++) {
     mount = &request.mounts[i];
-    names = namesOn(*mount, inode);
+    names = namesOn(*mount, request.volume, inode);
   }
   if (!names) {
     int code = names.error().code();
@@ -166,7 +180,15 @@ int runFid2path(int argc, char** argv) {
   auto [exitStatus, words] = readCommandLine(kFid2path, argc, argv, table);
   if (exitStatus) return *exitStatus;
   if (words.size() < 2) return usageError(kFid2path.name, "a mount and a FID must be specified");
-  if (int code = findMounts(words[0], request.mounts); code != 0) return code;
+  UnmountedFiles unmounted;
+  const int code = reportingFailures(kFid2path.name, [&] {
+    if (!namesUnmountedFile(words[0])) return findMounts(words[0], request.mounts);
+    const auto opened = unmounted.open(words[0]);
+    request.volume = &opened.volume;
+    request.mounts = {{.point = opened.fileSystem.source, .root = "/"}};
+    return 0;
+  });
+  if (code != 0) return code;
   nlohmann::json all = nlohmann::json::array();
   words.erase(words.begin());
   const int result = firstErrorOf(words, [&](auto& fid) { return printPaths(fid, request, all); });
@@ -179,7 +201,7 @@ int runFid2path(int argc, char** argv) {
 const Command kPath2fid = {"path2fid", "show the FID of a file",
                            R"(Usage: tfs path2fid [--parents] [--json] PATH...
 Prints the file identifier (FID) of each PATH. A FID does not change when the file is renamed.
-Symbolic links are not followed.
+Symbolic links are not followed. Without a mount, write PATH as HOST[,HOST...]:/FSNAME/PATH.
 
   -p, --parents          print the parent FID and the name of each hard link (requires root)
       --json             print JSON: path, fid and, with --parents, the fid and name of each link
@@ -191,10 +213,11 @@ Examples:
                            runPath2fid};
 
 const Command kFid2path = {"fid2path", "show the paths of a FID",
-                           R"(Usage: tfs fid2path [OPTION]... FSNAME|PATH FID...
+                           R"(Usage: tfs fid2path [OPTION]... FSNAME|PATH|SOURCE FID...
 Prints every path (hard link) of the file or directory with the given FID. The file system is
-FSNAME, or the one that contains PATH, and must be mounted on this node. The brackets around a FID
-are optional. Requires root, because the lookup bypasses directory permissions.
+the mounted one of that FSNAME, or the one that contains PATH. With a SOURCE,
+HOST[,HOST...]:/FSNAME, no mount is needed. The brackets around a FID are optional. Requires root,
+because the lookup bypasses directory permissions.
 
   -f, --print-fid        print the FID before each path
   -n, --name             print only the last component of each path

@@ -13,6 +13,7 @@
 #include "admin/cluster/mounts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/access/unmounted.h"
 #include "tfs/cli/command.h"
 #include "tfs/quota/project_options.h"
 #include "trainfs/base/descriptor.h"
@@ -26,17 +27,29 @@ std::string projectError(int code) {
   return std::strerror(code);
 }
 
+// A file that the walk has met, through a mount or without one.
+struct ProjectVisit {
+  const std::string& path;
+  unsigned char type;  // DT_*
+  unsigned depth;
+};
+
 class ProjectWalk {
  public:
   explicit ProjectWalk(const ProjectRequest& request) : request_(request) {}
 
   int run() {
-    TreeWalk walk([this](const Visit& visit) { return look(visit); },
-                  [this](const std::string& path, int error) { complain(path, error); });
+    TreeWalk walk(
+        [this](const Visit& visit) {
+          return look({visit.path, visit.type, visit.depth}, [&] { return treatMounted(visit); });
+        },
+        [this](const std::string& path, int error) { complain(path, error); });
     auto mounts = trainfsMounts();
     for (const std::string& path : request_.paths) {
       expected_ = request_.project;
-      if (mountOf(mounts, path) != nullptr)
+      if (namesUnmountedFile(path))
+        failures_.note(reportingFailures(kProject.name, [&] { return walkUnmounted(path), 0; }));
+      else if (mountOf(mounts, path) != nullptr)
         walk.run(path);
       else
         failures_.note(notOnTrainfs(kProject.name, path));
@@ -49,8 +62,24 @@ class ProjectWalk {
     failures_.add(path, error, projectError(error));
   }
 
-  // True: go into the directory.
-  bool look(const Visit& visit) {
+  void walkUnmounted(const std::string& word) {
+    const auto top = unmounted_.open(word, false);
+    const auto visitFile = [&](const std::string& path, const VolumeFile& file, unsigned depth) {
+      const ProjectVisit visit{path, static_cast<unsigned char>(IFTODT(file.mode)), depth};
+      fsxattr now{};
+      now.fsx_projid = file.project;
+      if ((file.flags & FS_PROJINHERIT_FL) != 0) now.fsx_xflags = FS_XFLAG_PROJINHERIT;
+      const auto store = [&](const fsxattr& wanted) {
+        return top.volume.setProject(file.inode, wanted.fsx_projid, inherits(wanted));
+      };
+      return look(visit, [&] { return treat(visit, now, store); });
+    };
+    top.volume.walk(top.file, word, visitFile,
+                    [this](const std::string& path, int error) { complain(path, error); });
+  }
+
+  // True: go into the directory. `treatFile` returns 0 or an errno.
+  bool look(const ProjectVisit& visit, const std::function<int()>& treatFile) {
     bool start = visit.depth == 0;
     bool enter = visit.depth < request_.depthMax;
     // As lfs: the list of a directory is that of its entries.
@@ -63,18 +92,25 @@ class ProjectWalk {
             kProject.name, "'" + visit.path + "' is neither a file nor a directory", EOPNOTSUPP));
       return false;
     }
-    int error = treat(visit);
+    int error = treatFile();
     bool wentAway = !start && error == ENOENT;
     if (error != 0 && !wentAway) complain(visit.path, error);
     return enter && (error == 0 || !start);
   }
 
-  int treat(const Visit& visit) {
+  int treatMounted(const Visit& visit) {
     // The project can be read and set only through a descriptor.
     const Descriptor file(
         openat(visit.directory, visit.relative(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
     fsxattr now{};
     if (!file || ioctl(*file, FS_IOC_FSGETXATTR, &now) != 0) return errno;
+    return treat({visit.path, visit.type, visit.depth}, now, [&](const fsxattr& wanted) {
+      return ioctl(*file, FS_IOC_FSSETXATTR, &wanted) == 0 ? 0 : errno;
+    });
+  }
+
+  int treat(const ProjectVisit& visit, const fsxattr& now,
+            const std::function<int(const fsxattr&)>& store) {
     if (request_.action == ProjectRequest::kList) return print(visit, now), 0;
     if (request_.action == ProjectRequest::kCheck) return check(visit, now), 0;
     fsxattr wanted = now;
@@ -86,14 +122,14 @@ class ProjectWalk {
       wanted.fsx_projid = request_.project.value_or(now.fsx_projid);
     }
     bool same = wanted.fsx_xflags == now.fsx_xflags && wanted.fsx_projid == now.fsx_projid;
-    return same || ioctl(*file, FS_IOC_FSSETXATTR, &wanted) == 0 ? 0 : errno;
+    return same ? 0 : store(wanted);
   }
 
   static bool inherits(const fsxattr& file) {
     return (file.fsx_xflags & FS_XFLAG_PROJINHERIT) != 0;
   }
 
-  void print(const Visit& visit, const fsxattr& file) {
+  void print(const ProjectVisit& visit, const fsxattr& file) {
     hideProgress();
     if (request_.json)
       printJsonLine(
@@ -103,7 +139,7 @@ class ProjectWalk {
                   listedName(visit.path).c_str());
   }
 
-  void check(const Visit& visit, const fsxattr& file) {
+  void check(const ProjectVisit& visit, const fsxattr& file) {
     if (!expected_) expected_ = file.fsx_projid;
     bool flagMissing = visit.type == DT_DIR && !inherits(file);
     bool other = file.fsx_projid != *expected_;
@@ -121,6 +157,7 @@ class ProjectWalk {
 
   const ProjectRequest& request_;
   std::optional<uint32_t> expected_;  // by kCheck
+  UnmountedFiles unmounted_;
   Failures failures_{kProject.name};
 };
 
@@ -138,7 +175,7 @@ constexpr const char* kProjectHelp =
 Lists, sets, checks or clears the project ID of files and directories. A file counts against its
 project's quota regardless of its owner. For a directory, the command also covers its direct
 entries. The list shows the project ID, the inherit flag (P: new files in the directory inherit its
-project) and the path.
+project) and the path. Without a mount, write PATH as HOST[,HOST...]:/FSNAME/PATH.
 
   -p, --proj-inherit ID  set the project: a number, or a name from /etc/projid
   -s, --set-inherit, --inherit    set the inherit flag on directories

@@ -71,7 +71,7 @@ class Report {
   void showTimes(QuotaKind kind) {
     const auto read = [kind](const Mount& mount) { return readQuotaGraces(mount, kind); };
     ask(read, "the grace periods", [&](const Mount& mount, const QuotaAnswer& answer) {
-      all_.push_back({{"mounted_on", mount.point},
+      all_.push_back({{"mounted_on", mount.place()},
                       {"type", kindName(kind)},
                       {"block_grace_seconds", answer.graceBytesSeconds},
                       {"inode_grace_seconds", answer.graceInodesSeconds}});
@@ -117,8 +117,8 @@ class Report {
   QuotaTable table() const { return {.human = request_.human, .owners = request_.all}; }
 
   std::string row(const Mount& mount, QuotaKind kind, const std::string& name, const Quota& quota) {
-    if (request_.json) all_.push_back(quotaJson(mount.point, kind, name, quota));
-    return quotaRow(mount.point, name, quota, std::time(nullptr), table());
+    if (request_.json) all_.push_back(quotaJson(mount.place(), kind, name, quota));
+    return quotaRow(mount.place(), name, quota, std::time(nullptr), table());
   }
 
   void addTable(const std::string& title, const std::string& rows) {
@@ -138,9 +138,9 @@ class Report {
         use(mount, answer);
         answering.push_back(mount);
       } else if (error.reasons.empty()) {
-        result_ = failure(kQuota.name, mount.point + ": " + quotaRefusal(error.code, what), EPERM);
+        result_ = failure(kQuota.name, mount.place() + ": " + quotaRefusal(error.code, what), EPERM);
       } else {
-        result_ = failure(kQuota.name, mount.point + ": " + error.message, error.code);
+        result_ = failure(kQuota.name, mount.place() + ": " + error.message, error.code);
       }
     }
     mounts_ = std::move(answering);
@@ -156,7 +156,7 @@ class Report {
 int showQuotas(const QuotaRequest& request, const std::vector<QuotaOwner>& owners,
                const std::vector<std::string>& paths) {
   std::vector<Mount> mounts;
-  int result = forEachMount(kQuota.name, paths, [&mounts](const Mount& mount) {
+  int result = forEachPlace(kQuota.name, paths, [&mounts](const Mount& mount) {
     mounts.push_back(mount);
     return 0;
   });
@@ -193,12 +193,13 @@ int runQuota(int argc, char** argv) {
 }
 
 constexpr const char* kQuotaHelp =
-    R"(Usage: tfs quota [-hq] [--json] [{-u | -g | -p} NAME] [PATH]...
-       tfs quota -a {-u | -g | -p} [-hnq] [--json] [-s ID] [-e ID] [PATH]...
-       tfs quota -t {-u | -g | -p} [--json] [PATH]...
+    R"(Usage: tfs quota [-hq] [--json] [{-u | -g | -p} NAME] [PATH|SOURCE]...
+       tfs quota -a {-u | -g | -p} [-hnq] [--json] [-s ID] [-e ID] [PATH|SOURCE]...
+       tfs quota -t {-u | -g | -p} [--json] [PATH|SOURCE]...
 Shows the usage and limits of a user, group or project on the file system that contains PATH
 (default: all mounted trainfs file systems). Without -u, -g or -p, shows your own user and group.
 NAME can be a numeric ID. Only root can see other users and their groups, or use -a.
+With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is needed.
 
   -u, --user             show the quota of user NAME
   -g, --group            show the quota of group NAME

@@ -15,10 +15,10 @@ namespace {
 int reportSetquota(const Mount& mount, const Failure& error) {
   if (!error) return 0;
   if (!error.reasons.empty())
-    return failure(kSetquota.name, mount.point + ": " + error.message, error.code);
+    return failure(kSetquota.name, mount.place() + ": " + error.message, error.code);
   if (error.code == EPERM || error.code == EACCES)
     return failure(kSetquota.name, onlyAdminMay(mount, "set quotas"), EPERM);
-  return failure(kSetquota.name, mount.point + ": " + std::strerror(error.code), error.code);
+  return failure(kSetquota.name, mount.place() + ": " + std::strerror(error.code), error.code);
 }
 
 int setGraces(const Mount& mount, const SetquotaRequest& request) {
@@ -44,18 +44,18 @@ int setLimits(const Mount& mount, const SetquotaRequest& request) {
 int runSetquota(int argc, char** argv) {
   auto request = parseSetquota(argc, argv);
   if (const auto exitStatus = request.report(kSetquota)) return *exitStatus;
-  return forEachMount(kSetquota.name, {request.path}, [&request](const Mount& mount) {
+  return forEachPlace(kSetquota.name, {request.path}, [&request](const Mount& mount) {
     return request.times ? setGraces(mount, request) : setLimits(mount, request);
   });
 }
 
 constexpr const char* kSetquotaHelp =
-    R"(Usage: tfs setquota {-u | -g | -p} NAME [-b SIZE] [-B SIZE] [-i COUNT] [-I COUNT] PATH
-       tfs setquota -t {-u | -g | -p} [-b TIME] [-i TIME] PATH
+    R"(Usage: tfs setquota {-u | -g | -p} NAME [-b SIZE] [-B SIZE] [-i COUNT] [-I COUNT] PATH|SOURCE
+       tfs setquota -t {-u | -g | -p} [-b TIME] [-i TIME] PATH|SOURCE
 Sets the quota limits of a user, group or project on the file system that contains PATH. Limits
 that you omit are unchanged, and 0 means no limit. Usage may exceed a soft limit during the grace
 period, but may not exceed a hard limit. With -t, sets the grace periods for all users, groups or
-projects.
+projects. With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is needed.
 
   -u, --user NAME        the user, by name or ID
   -g, --group NAME       the group

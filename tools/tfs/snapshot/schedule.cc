@@ -1,21 +1,26 @@
 #include "tfs/snapshot/schedule.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <cstdio>
 #include <ctime>
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
+#include "admin/cluster/key_choice.h"
 #include "admin/cluster/mount_attributes.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/table.h"
 #include "admin/services/config_client.h"
-#include "admin/services/manager_client.h"
 #include "backup/snapshot_schedules.h"
 #include "snapshot/schedule_run.h"
 #include "snapshot/snapshot_directory.h"
+#include "tfs/access/manager_warning.h"
 #include "tfs/access/sources.h"
+#include "tfs/access/unmounted.h"
 #include "tfs/cli/input_text.h"
 #include "tfs/layout/layout_format.h"
 #include "tfs/snapshot/snapshot_commands.h"
@@ -36,6 +41,46 @@ Folder openScheduledDirectory(const std::string& path) {
   return directory;
 }
 
+UnmountedFile openUnmountedDirectory(UnmountedFiles& files, const std::string& word) {
+  auto directory = files.open(word);
+  if (!S_ISDIR(directory.file.mode)) failAt("open", word, ENOTDIR);
+  return directory;
+}
+
+struct DirectoryToSchedule {
+  std::string path;
+  InodeId inode;
+};
+
+[[noreturn]] void refuseToScheduleSnapshot(const std::string& path) {
+  throw Failure(EINVAL, path + " belongs to a snapshot, and cannot be scheduled");
+}
+
+DirectoryToSchedule findMountedToSchedule(const std::string& path) {
+  const Folder directory = openScheduledDirectory(path);
+  const bool holdsSnapshots = directory.path().ends_with(std::string("/") + kSnapshotsName) &&
+                              Folder(directory.pathOf("..")).hasSnapshots();
+  if (holdsSnapshots || (directory.marks().value_or(0) & (kSealed | kUncharged)) != 0)
+    refuseToScheduleSnapshot(directory.path());
+  findSnapshots(directory);  // it fails if an ordinary entry has the name
+  return {directory.path(), {directory.stat().st_ino}};
+}
+
+DirectoryToSchedule findUnmountedToSchedule(const std::string& word) {
+  UnmountedFiles files;
+  const auto [fileSystem, volume, directory] = openUnmountedDirectory(files, word);
+  const VolumeFile parent = files.open(word + "/..").file;
+  const auto beside = volume.lookUp(parent.inode, kSnapshotsName);
+  const bool holdsSnapshots =
+      (parent.flags & kHasSnapshots) != 0 && beside && beside->inode == directory.inode;
+  if (holdsSnapshots || (directory.flags & (kSealed | kUncharged)) != 0)
+    refuseToScheduleSnapshot(word);
+  if ((directory.flags & kHasSnapshots) == 0 && volume.lookUp(directory.inode, kSnapshotsName))
+    throw Failure(EEXIST, word + "/" + kSnapshotsName +
+                              " was not made by tfs; rename it to use snapshots here");
+  return {word, directory.inode};
+}
+
 // Calls `use` with the file system and the inode of DIR, or of --fid.
 int withScheduledDirectory(const ScheduleRequest& request, const std::string& verb,
                            const std::function<void(const Mount&, InodeId)>& use) {
@@ -44,7 +89,10 @@ int withScheduledDirectory(const ScheduleRequest& request, const std::string& ve
   return reportingFailures(kSnapshot.name, [&] {
     auto words = request.words;
     InodeId inode = request.fid.value_or(kNoInode);
-    if (!request.fid) {
+    if (!request.fid && namesUnmountedFile(words[0])) {
+      UnmountedFiles files;
+      inode = openUnmountedDirectory(files, words[0]).file.inode;
+    } else if (!request.fid) {
       const Folder directory = openScheduledDirectory(words[0]);
       words = {directory.path()};
       inode = {directory.stat().st_ino};
@@ -59,9 +107,20 @@ void storeScheduleRule(const Mount& mount, InodeId directory, std::optional<uint
   if (const auto refusal = setParameter(mount, name, rule)) throw Failure(refusal);
 }
 
-// Empty if the caller is not root, or the mount does not show the directory.
-std::string pathOfScheduled(const Mount& mount, InodeId directory) {
-  if (mount.point.empty()) return "";
+// Empty if the caller is not an administrator, or the mount does not show the directory.
+std::string pathOfScheduled(const Mount& mount, InodeId directory, UnmountedFiles& files) {
+  if (mount.point.empty()) {
+    const auto key = ownKey(mount);
+    if (key ? key->role != auth::Role::kAdmin : geteuid() != 0) return "";
+    const auto source = mount.source.substr(0, mount.source.find(":/") + 2) + mount.fsname;
+    try {
+      const auto names = files.open(source).volume.names(directory);
+      return names && !names->empty() && !names->front().path.empty() ? source + names->front().path
+                                                                      : "";
+    } catch (const Failure&) {
+      return "";  // the list is of use without the paths
+    }
+  }
   const auto names = readNames(mount.point, directory);
   if (!names || names->empty() || !isBelow(names->front().path, mount.root)) return "";
   const std::string& path = names->front().path;
@@ -78,11 +137,12 @@ void printSchedules(const Mount& mount, bool json) {
   const auto timeOf = [](uint64_t seconds) {
     return seconds == 0 ? "" : jsonTime({static_cast<int64_t>(seconds), 0});
   };
+  UnmountedFiles files;
   auto all = nlohmann::json::array();
   std::vector<TableRow> rows = {
       {"FID", "DIRECTORY", "EVERY", "KEEP", "LAST GOOD RUN (UTC)", "STATE"}};
   for (const auto& schedule : backup::schedulesIn(fetchScheduleConfig(mount))) {
-    const auto path = pathOfScheduled(mount, schedule.directory);
+    const auto path = pathOfScheduled(mount, schedule.directory, files);
     const auto state = stateOfSchedule(schedule);
     const auto error = schedule.failed != 0 ? schedule.errorText() : "";
     const auto good = timeOf(schedule.good);
@@ -136,24 +196,17 @@ int setSnapshotSchedule(const ScheduleRequest& request) {
                       "schedule takes DIR --every TIME --keep N; `schedules` lists them, and "
                       "`unschedule` removes one");
   return reportingFailures(kSnapshot.name, [&] {
-    const Folder directory = openScheduledDirectory(request.words[0]);
-    const bool holdsSnapshots = directory.path().ends_with(std::string("/") + kSnapshotsName) &&
-                                Folder(directory.pathOf("..")).hasSnapshots();
-    if (holdsSnapshots || (directory.marks().value_or(0) & (kSealed | kUncharged)) != 0)
-      throw Failure(EINVAL, directory.path() + " belongs to a snapshot, and cannot be scheduled");
-    findSnapshots(directory);  // it fails if an ordinary entry has the name
-    return withOneSource(kSnapshot.name, {directory.path()}, [&](const Mount& mount) {
+    const std::string& word = request.words[0];
+    const auto [path, inode] =
+        namesUnmountedFile(word) ? findUnmountedToSchedule(word) : findMountedToSchedule(word);
+    return withOneSource(kSnapshot.name, {path}, [&](const Mount& mount) {
       fetchScheduleConfig(mount);  // it checks the feature level
-      storeScheduleRule(mount, {directory.stat().st_ino},
+      storeScheduleRule(mount, inode,
                         backup::encodeScheduleRule(request.everySeconds, request.keep));
-      std::printf("scheduled %s: every %s, keeping %s\n", printable(directory.path()).c_str(),
+      std::printf("scheduled %s: every %s, keeping %s\n", printable(path).c_str(),
                   formatDuration(request.everySeconds).c_str(),
                   std::to_string(request.keep).c_str());
-      const auto manager = askManager(mount);
-      if (!manager.error && manager.status.active.empty())
-        warning(kSnapshot.name,
-                std::string("no snapshots are made until a manager is active") +
-                    (manager.status.electing ? "" : std::string(": ") + kNoManager));
+      warnIfNoManager(kSnapshot.name, mount, "no snapshots are made");
       return 0;
     });
   });

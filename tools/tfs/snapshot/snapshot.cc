@@ -172,6 +172,8 @@ read it at DIR/.snapshots/NAME, which listings do not show. Root and the owner o
   unschedule  removes a schedule; its snapshots stay
   run         runs a schedule now
 
+For `schedule` and `unschedule`, DIR may be HOST[,HOST...]:/FSNAME/PATH, which needs no mount.
+
   --per-file    create succeeds even if the tree keeps changing; each file is still consistent
   --delete      restore also removes what was added
   --every TIME  the interval, from 1s to 365d

@@ -86,7 +86,7 @@ nlohmann::json dfJson(const Mount& mount, const ClusterStatus& status, const DfO
   };
   TargetStatus sum = summarise(status);
   return {{"fsname", status.fsname},
-          {"mounted_on", mount.point},
+          {"mounted_on", mount.place()},
           {"mdts", shown("MDT", status.mdts, options.mdts, options.mdt)},
           {"osts", shown("OST", status.osts, options.osts, options.ost)},
           {"summary",
@@ -123,11 +123,11 @@ int runDf(int argc, char** argv) {
   int result = forEachFileSystem(kDf.name, paths, [&](const Mount& mount, ClusterStatus status) {
     if (!status.error.empty()) return unreachable(kDf.name, mount, status);
     if (!request.pool.empty() && !keepPool(status, request.pool))
-      return failure(kDf.name, mount.point + ": no such pool '" + request.pool + "'", ENOENT);
+      return failure(kDf.name, mount.place() + ": no such pool '" + request.pool + "'", ENOENT);
     if (request.json)
       all.push_back(dfJson(mount, status, options));
     else
-      std::fputs(formatDf(status, mount.point, options).c_str(), stdout);
+      std::fputs(formatDf(status, mount.place(), options).c_str(), stdout);
     return 0;
   });
   if (request.json) printJson(all);
@@ -135,9 +135,10 @@ int runDf(int argc, char** argv) {
 }
 
 constexpr const char* kDfHelp =
-    R"(Usage: tfs df [OPTION]... [PATH]...
+    R"(Usage: tfs df [OPTION]... [PATH|SOURCE]...
 Shows the space usage of each MDT and OST of the file system that contains PATH (default: all
 mounted trainfs file systems), and a summary. The space in the summary counts only OSTs.
+With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is needed.
 
   -h, --human-readable   print sizes in powers of 1024, such as 16.3T
   -H, --si               print sizes in powers of 1000

@@ -61,10 +61,11 @@ int runMdts(int argc, char** argv) {
 }  // namespace
 
 const Command kOsts = {"osts", "list the object storage targets",
-                       R"(Usage: tfs osts [-v] [--json] [PATH]...
+                       R"(Usage: tfs osts [-v] [--json] [PATH|SOURCE]...
 Lists the OSTs of the file system that contains PATH (default: all mounted trainfs file systems):
 index, name, whether the OST is in contact with the MDS, and whether it is being drained. The same
 index is used by 'tfs setstripe -i', 'tfs setstripe -o' and 'tfs getstripe'.
+With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is needed.
 
   -v, --verbose          also show the addresses, UUID, node and rack
       --json             print JSON, including space and object counts
@@ -75,8 +76,9 @@ Example:
                        runOsts};
 
 const Command kMdts = {"mdts", "list the metadata targets",
-                       R"(Usage: tfs mdts [-v] [--json] [PATH]...
+                       R"(Usage: tfs mdts [-v] [--json] [PATH|SOURCE]...
 Lists the MDTs of the file system that contains PATH (default: all mounted trainfs file systems).
+With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is needed.
 
   -v, --verbose          also show the address and UUID
       --json             print JSON, including space and inode counts

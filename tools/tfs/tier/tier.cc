@@ -8,6 +8,7 @@
 #include "admin/output/json_text.h"
 #include "admin/services/tier_client.h"
 #include "base/small_file.h"
+#include "tfs/access/manager_warning.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/tier/tier_commands.h"
@@ -62,7 +63,9 @@ int loadInto(const Mount* mount, const std::string& path, const std::string& con
     std::fputs(tiering::formatRuleFile(parsed.file).c_str(), stdout);
     return 0;
   }
-  return reportError(kTier, loadTierRules(*mount, parsed.file));
+  if (const int code = reportError(kTier, loadTierRules(*mount, parsed.file))) return code;
+  if (!parsed.file.tiers.empty()) warnIfNoManager(kTierCommand, *mount, "no file changes its tier");
+  return 0;
 }
 
 int load(const TierWords& words, bool check) {
@@ -171,8 +174,8 @@ constexpr const char* kTierHelp = R"(Usage: tfs tier load [--check] FILE [PATH|S
        tfs tier clear [PATH|SOURCE]
        tfs tier status [--json] [PATH|SOURCE]
        tfs tier plan [--json] [--limit N] [PATH|SOURCE]
-       tfs tier pin hot|warm|cold PATH...
-       tfs tier unpin PATH...
+       tfs tier pin hot|warm|cold PATH|SOURCE/PATH...
+       tfs tier unpin PATH|SOURCE/PATH...
 Manages storage tiers. A rule file marks pools as hot, warm or cold, and says where new files go.
 trainfs-manager then moves files between the tiers by how often they are read. All subcommands
 except show and load --check require root.
