@@ -43,8 +43,8 @@ enum class MoveJobKind : uint32_t {
   kProbeRoundTrip,    // returns the median nanoseconds of a request without data
   kProbeLink,         // reads the first MiB again and again, and returns the nanoseconds
   kProbeDisk,         // has the OSS read the file without sending it, and returns the nanoseconds
-  kEvictFromServers,  // drops all copies from the OSSs' page caches, and returns the worst Eviction
-  kForgetDirectory,   // drops what the mount has cached of the file's directory and its files
+  kEvictFromServers,  // drops all copies from the OSSs' page caches, and returns an Eviction
+  kForgetDirectory,   // drops the cached entries of the file's directory, which must be private
 };
 inline constexpr uint32_t kProbeMillisecondsMax = 60'000;
 

@@ -133,7 +133,7 @@ struct Request {
   // The grant bits of which that extent needs one.
   uint8_t accessFor(const Slice& slice) const {
     if ((slice.flags & kExtentSource) != 0) return auth::kGrantRead;
-    if (modifiesObjects()) return auth::kGrantWrite;
+    if (modifiesObjects() || (op == BulkOp::kStat && operation->evicts)) return auth::kGrantWrite;
     if (op == BulkOp::kStat || op == BulkOp::kSync) return auth::kGrantRead | auth::kGrantWrite;
     return auth::kGrantRead;
   }

@@ -1,5 +1,7 @@
 #include "fuse_client/move/probe_work.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <atomic>
 #include <cstring>
@@ -24,9 +26,7 @@ class ProbeRun {
 
   Result<uint64_t> run() {
     if (probe_.kind == MoveJobKind::kForgetDirectory) return forgetDirectory();
-    Pending<Node> pending;
-    client_.mds().getattrOrEstimate(probe_.inode, pending.completion());
-    const auto node = wait(pending);
+    const auto node = fetch(probe_.inode);
     if (!node) return node.error();
     if (!node->layout) return Errno(EINVAL);
     const auto objects = striping::objectsOf(probe_.inode, *node->layout, false);
@@ -59,11 +59,22 @@ class ProbeRun {
     return pending.wait([this] { return pace_(0, false) ? 0 : EINTR; });
   }
 
-  // The same as for a recall, so the MDS only believes that the client caches more than it does.
+  Result<Node> fetch(InodeId inode) {
+    Pending<Node> pending;
+    client_.mds().getattrOrEstimate(inode, pending.completion());
+    return wait(pending);
+  }
+
+  // Without its entry, a file's attributes come from the MDS again. The delegations must stay: a
+  // real recall finds the kernel's pages by them.
   Result<uint64_t> forgetDirectory() {
     const InodeId directory = client_.inodes().parentOf(probe_.inode);
     if (directory == kNoInode) return Errno(ENOENT);
-    auto stale = client_.inodes().recall({{Kept::kDirectory, directory}});
+    const auto node = fetch(directory);
+    if (!node) return node.error();
+    // Other users must not lose their caches.
+    if ((node->attributes.mode & (S_IRWXG | S_IRWXO)) != 0) return Errno(EPERM);
+    auto stale = client_.inodes().recall({{Kept::kNames, directory}});
     client_.coherence().settle();
     Pending<Done> pending;
     client_.upperCache().invalidate(std::move(stale),

@@ -113,8 +113,11 @@ Task<BulkStatus> Channel::admit(Request& request) {
     }
     if (BulkStatus status = co_await verify(*ost); status != BulkStatus::kOk) co_return status;
   }
+  // An eviction slows the object's other readers down, so it needs the rights of a writer.
+  const bool evicts = header.op == BulkOp::kStat && header.lane == kStatEvicts;
+  const BulkOp op = evicts ? BulkOp::kWrite : header.op;
   const auto decision =
-      access_.decide(header.op, request.extents, worker_.ost(*ost).grantEras[session_.mdt()].get());
+      access_.decide(op, request.extents, worker_.ost(*ost).grantEras[session_.mdt()].get());
   if (!decision.isAllowed()) {
     if (!decision.isOutdated) connection_.noteDenial(operationName(header.op), decision.denial);
     co_return BulkStatus::kDenied;

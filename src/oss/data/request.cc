@@ -170,7 +170,13 @@ class ExtentRun {
     outcome_.extent.lengthBytes =
         std::min<uint64_t>((figures->usedBytes + 4095) / 4096, 0xffffffffu);
     if (!evicts_) co_return;
-    const Eviction eviction = co_await store_.evictPages(object_);
+    // It uses the threads that write, so it shares the limit of clones.
+    const bool hasSlot = co_await store_.takeCloneSlot();
+    Eviction eviction = Eviction::kUncertain;
+    if (hasSlot) {
+      eviction = co_await store_.evictPages(object_);
+      store_.releaseCloneSlot();
+    }
     outcome_.extent.flags = static_cast<uint32_t>(eviction) << kEvictionShift;
   }
 

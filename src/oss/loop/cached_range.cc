@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -40,6 +41,11 @@ Eviction evictFromCache(int file, uint64_t sizeBytes) {
   if (fstatfs(file, &system) != 0) return Eviction::kUncertain;
   const auto type = static_cast<uint32_t>(system.f_type);
   if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return Eviction::kNoDevice;
+  // The check costs as much for a hole as for data.
+  struct stat attributes{};
+  if (fstat(file, &attributes) != 0 ||
+      sizeBytes > 2 * static_cast<uint64_t>(attributes.st_blocks) * 512 + kMiB)
+    return Eviction::kUncertain;
   if (sizeBytes > kSizeBytesMax || posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED) != 0 ||
       (type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC && type != BTRFS_SUPER_MAGIC))
     return Eviction::kUncertain;
