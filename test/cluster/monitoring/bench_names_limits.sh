@@ -3,9 +3,13 @@
 # Alone: a verdict depends on rates
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/own_servers.sh
 . "$ROOT/test/lib/harness/own_servers.sh"
+# shellcheck source=test/lib/harness/two_links.sh
 . "$ROOT/test/lib/harness/two_links.sh"
+# shellcheck source=test/lib/harness/xfs.sh
 . "$ROOT/test/lib/harness/xfs.sh"
+# shellcheck source=test/lib/harness/bench.sh
 . "$ROOT/test/lib/harness/bench.sh"
 [[ $(stat -fc %T "$WORK") =~ ^(ext2/ext3|xfs|btrfs)$ ]] || skip "an OSS cannot drop files from its cache here"
 mount_xfs "$WORK/slow" 8G
@@ -13,12 +17,13 @@ own_mounts+=("$WORK/slow")
 device=$(findmnt -no MAJ:MIN "$WORK/slow" | tr -d ' ')
 throttle=/sys/fs/cgroup/blkio/blkio.throttle
 limit_disk() { echo "$device $1" | tee $throttle.read_bps_device >$throttle.write_bps_device; } # of the root group
-finish() {
+lift_limit() { # It keeps the exit status.
   local status=$?
+  set +e
   [ ! -w $throttle.read_bps_device ] || limit_disk 0
-  (exit $status) && stop_own_servers || stop_own_servers
+  return $status
 }
-trap finish EXIT
+trap 'lift_limit; stop_own_servers' EXIT
 
 # The server `one` has two OSTs behind link 1, and `two` has the third behind link 2.
 format mdt --mdt --mgs

@@ -3,6 +3,7 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 short_form_without mds-replicas manager # They would slow the fast run down.
+# shellcheck source=test/lib/harness/bench.sh
 . "$ROOT/test/lib/harness/bench.sh"
 keep_in_memory "$cluster"
 mkdir "$WORK/disk"

@@ -4,7 +4,9 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all # The older release formats and starts it.
+# shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
+# shellcheck source=test/lib/harness/bench.sh
 . "$ROOT/test/lib/harness/bench.sh"
 need_release 7139e2c
 old start_cluster 2

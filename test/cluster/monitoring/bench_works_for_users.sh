@@ -4,6 +4,7 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without tmpfs # Reads must be cold.
+# shellcheck source=test/lib/harness/bench.sh
 . "$ROOT/test/lib/harness/bench.sh"
 [[ $(stat -fc %T "$WORK") =~ ^(ext2/ext3|xfs|btrfs)$ ]] || skip "an OSS cannot drop files from its cache here"
 start_cluster 4 "$mnt" "$WORK/other"
@@ -83,12 +84,7 @@ start_all() { # RUN-ID STEP
   for rank in 0 1 2; do start_rank $rank "$1" --duration 4 --timeout 20; done
   until_true 120 has_reached "$2" "$dir" "$1"
 }
-rank_ends_with() { # RANK STATUS [PATTERN]
-  local status=0
-  wait "${ranks[$1]}" || status=$?
-  [ $status = "$2" ] || fail "rank $1 has status $status: $(cat "$WORK/rank$1")"
-  [ $# = 2 ] || grep -q "$3" "$WORK/rank$1" || fail "rank $1 says: $(cat "$WORK/rank$1")"
-}
+rank_ends_with() { ends_with "$2" "${3:-}" "${ranks[$1]}" "$WORK/rank$1"; } # RANK STATUS [TEXT]
 start_rank 0 missing --timeout 5
 start_rank 1 missing --timeout 5
 rank_ends_with 0 110 "waiting for rank 2 to start"
@@ -130,7 +126,7 @@ kill -KILL "${ranks[@]}"
 for rank in 0 1 2; do rank_ends_with $rank 137; done
 expect "" find "$dir" -type f -size +4k
 for rank in 0 1 2; do start_rank $rank again --duration 1; done
-rank_ends_with 0 0 "^nodes  slowest: node"
+rank_ends_with 0 0 "nodes  slowest: node"
 rank_ends_with 1 0
 rank_ends_with 2 0
 cat "$WORK/rank0"

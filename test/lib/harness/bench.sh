@@ -17,17 +17,17 @@ PYTHON
 }
 is_complete() { shows "not errors" "all(value for key, value in mount.items() if key != 'read_is_cold')"; }
 
-# fails_with STATUS PATTERN COMMAND...
+# fails_with STATUS TEXT COMMAND...
 fails_with() {
   local status=0
   "${@:3}" 2>"$WORK/error" || status=$?
-  [ $status = "$1" ] && grep -q -e "$2" "$WORK/error" || fail "${*:3}: status $status: $(cat "$WORK/error")"
+  [[ $status = "$1" && $(<"$WORK/error") == *"$2"* ]] || fail "${*:3}: status $status: $(cat "$WORK/error")"
 }
-# ends_with STATUS PATTERN PID LOG: the same for a background job.
+# ends_with STATUS TEXT PID LOG: the same for a background job. TEXT may be empty.
 ends_with() {
   local status=0
   wait "$3" || status=$?
-  [ $status = "$1" ] && grep -q -e "$2" "$4" || fail "expected status $1 and '$2', got $status: $(cat "$4")"
+  [[ $status = "$1" && $(<"$4") == *"$2"* ]] || fail "expected status $1 and '$2', got $status: $(cat "$4")"
 }
 
 # has_reached STEP DIRECTORY RUN-ID [RANK]: rank 0 has announced that step of plan.h, or another rank has finished it.

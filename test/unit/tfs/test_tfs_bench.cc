@@ -73,6 +73,9 @@ TEST_CASE("bench: it cannot tell without clear evidence") {
   auto shared = runOf(1000 * kMega, 1000 * kMega, 100 * kMega);
   shared.ranks[0].read.serverShare = 0.9;
   CHECK(limitOf(shared) == "unknown");
+  auto brief = runOf(100 * kMega, 1000 * kMega, 280 * kMega);
+  brief.ranks[0].read.bytes = {28 * kMega, 0.1};
+  CHECK(assess(brief).read.reason.starts_with("it took only"));
   auto warm = runOf(100 * kMega, 1000 * kMega, 280 * kMega);
   warm.ranks[0].read.whyWarm = "an old OSS";
   CHECK(limitOf(warm) == "unknown");
@@ -134,15 +137,16 @@ TEST_CASE("bench: a slow link is blamed on the right end") {
   CHECK(assess(measured).nodes.front().name == "n1");
 }
 
-TEST_CASE("bench: a total needs all ranks, and ends with the slowest") {
+TEST_CASE("bench: a total ends with the slowest rank, and says if one is missing") {
   auto measured = runOf(1000 * kMega, 1000 * kMega, 100 * kMega);
+  measured.ranks[0].readSmall = {100, 1};
   measured.ranks.push_back({.node = "n\x1b[2J", .write = {.bytes = {1000 * kMega, 20}}});
   const Assessment all = assess(measured);
   CHECK(all.writeRate == 100 * kMega);
-  CHECK(all.readRate == 0);
+  CHECK(all.readRate == 100 * kMega);
   const Report report{.measured = measured};
-  CHECK(reportJson(report, all)["mount"]["read_bytes_per_second"].is_null());
-  CHECK(reportText(report, all).find("reading: cannot tell") != std::string::npos);
+  CHECK(reportJson(report, all)["mount"]["small_stats_per_second"].is_null());
+  CHECK(reportText(report, all).find("only 1 of 2 ranks") != std::string::npos);
   CHECK(reportText(report, all).find('\x1b') == std::string::npos);
 }
 
@@ -176,7 +180,8 @@ TEST_CASE("bench: a run fills neither a disk nor a quota") {
   CHECK_THROWS_AS(fitAllowance(wanted, 1, {.bytes = 100 * kMiB}, osts), Failure);
   CHECK_THROWS_AS(fitAllowance(wanted, 1, {.inodes = 100}, osts), Failure);
   status.osts[1].availableBytes = 10 * kGiB;
-  CHECK(fitAllowance(wanted, 1, {}, osts).bytes == kGiB);
+  CHECK(fitAllowance(wanted, 1, {}, osts).bytes == 16 * kGiB);
+  CHECK(fitAllowance(wanted, 1, {}, {osts[1]}).bytes < kGiB / 10);
 }
 
 TEST_CASE("bench: ranks come from a step of Slurm, or from options") {

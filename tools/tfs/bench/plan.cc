@@ -97,12 +97,13 @@ Allowance fitAllowance(Allowance wanted, uint32_t ranks, const FreeSpace& space,
                        const std::vector<const TargetStatus*>& osts) {
   if (osts.empty())
     throw Failure(ENOSPC, "no OST for this directory is up and has free space; see 'tfs df'");
-  uint64_t spareBytes = 0, leastBytes = UINT64_MAX;
-  for (const TargetStatus* ost : osts) {
-    spareBytes += spareBytesOf(*ost);
-    leastBytes = std::min(leastBytes, spareBytesOf(*ost));
-  }
-  // All files of a rank can land on the fullest OST.
+  uint64_t spareBytes = 0;
+  std::vector<uint64_t> spares;
+  for (const TargetStatus* ost : osts) spareBytes += spares.emplace_back(spareBytesOf(*ost));
+  std::ranges::sort(spares);
+  // All files of a rank can land on the fullest OST. But placement avoids one that is far fuller
+  // than the others, and a file leaves it before it reaches the reserve.
+  const uint64_t leastBytes = std::max(spares.front(), spares[spares.size() / 2] / 4);
   const uint64_t forDisks = std::min(
       std::min(space.bytes, spareBytes / kCopiesMax) / kSpaceDivisor / ranks, leastBytes / 2);
   const uint64_t forQuota = space.quotaBytes / kQuotaDivisor / ranks;

@@ -181,6 +181,13 @@ std::vector<Problem> allProblems(const Report& report, const Assessment& all) {
         {problem.second,
          (all.nodes.size() > 1 ? "on " + listSome(nodes) + ": " : "") + problem.first});
   noteMissingOsts(report, all, problems);
+  const auto& ranks = report.measured.ranks;
+  const size_t complete = std::ranges::count_if(ranks, [](const RankResult& rank) {
+    return rank.read.bytes.count != 0 && rank.readSmall.count != 0;
+  });
+  if (complete != 0 && complete < ranks.size())
+    problems.push_back({0, fmt::format("only {} of {} ranks are in all totals of the mount",
+                                       complete, ranks.size())});
   const bool hasTimedOut = std::ranges::count(problems, ETIMEDOUT, &Problem::code) != 0;
   for (const QosLimit& limit : report.measured.limits) {
     if (limit.operationsRate > 0)

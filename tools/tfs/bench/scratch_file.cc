@@ -172,7 +172,7 @@ Coldness evictFromServers(const std::vector<ScratchFile>& files, const Cancellat
       case Eviction::kNoDevice:
         return {"the OST is in memory (tmpfs), not on a disk", false};
       default:
-        return {"the OSS cannot drop files from its caches; that needs ext4, XFS or Btrfs"};
+        return {"the OSS could not drop the files from its caches; that needs ext4, XFS or Btrfs"};
     }
   }
   return {};

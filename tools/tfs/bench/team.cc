@@ -21,8 +21,9 @@ using nlohmann::json;
 constexpr const char *kMessageXattr = "user.tfs-bench.message",
                      *kTasksXattr = "user.tfs-bench.tasks";
 constexpr int kMessageVersion = 1;
-// However many ranks wait, they send the MDS about this many requests per second.
-constexpr double kPollsPerSecond = 2000, kPollSecondsMin = 0.01;
+// The ranks that wait send the MDS about this many requests per second. Beyond a thousand ranks
+// they send more, because the pauses would otherwise use up the time of the run.
+constexpr double kPollsPerSecond = 2000, kPollSecondsMin = 0.01, kPollSecondsMax = 0.5;
 constexpr size_t kRanksPerPoll = 64;
 constexpr double kCleanUpWaitSeconds = 10;
 
@@ -55,7 +56,7 @@ Team::Team(RunDirectory& directory, Launch launch, std::string node, double runS
     : directory_(directory),
       launch_(std::move(launch)),
       runSeconds_(runSeconds),
-      pollSeconds_(std::max(kPollSecondsMin, launch_.ranks / kPollsPerSecond)),
+      pollSeconds_(std::clamp(launch_.ranks / kPollsPerSecond, kPollSecondsMin, kPollSecondsMax)),
       nodes_(launch_.ranks) {
   nodes_[launch_.rank] = std::move(node);
 }

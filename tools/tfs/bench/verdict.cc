@@ -19,6 +19,7 @@ constexpr double kSlowFactor = 3;
 constexpr double kUsedUp = 0.7, kSpare = 0.5;
 // If the mount gets this much more than a part has delivered, that part was disturbed.
 constexpr double kImplausible = 2;
+constexpr double kSecondsMin = 0.5;  // of a step that allows a verdict
 
 template <typename Items, typename Get>
 std::vector<double> valuesOf(const Items& items, Get get) {
@@ -29,11 +30,10 @@ std::vector<double> valuesOf(const Items& items, Get get) {
 
 // The ranks start together, so the slowest one ends the step.
 template <typename Get>
-Amount totalOf(const std::vector<RankResult>& ranks, Get get, bool needsAll = true) {
+Amount totalOf(const std::vector<RankResult>& ranks, Get get) {
   Amount total;
   for (const RankResult& rank : ranks) {
     const Amount& own = std::invoke(get, rank);
-    if (own.count == 0 && needsAll) return {};
     total = {total.count + own.count, std::max(total.seconds, own.seconds)};
   }
   return total;
@@ -89,7 +89,7 @@ void compareNodes(const Measurements& measured, Assessment& all) {
   for (const auto& [name, ranks] : byNode)
     all.nodes.push_back({name, totalOf(ranks, [](auto& rank) { return rank.write.bytes; }).rate(),
                          totalOf(ranks, [](auto& rank) { return rank.read.bytes; }).rate(),
-                         totalOf(ranks, &RankResult::network, false).rate(),
+                         totalOf(ranks, &RankResult::network).rate(),
                          static_cast<uint32_t>(ranks.size())});
   std::ranges::sort(all.nodes, {}, &NodeTotals::readRate);
   // A node with more ranks gets more from the mount.
@@ -123,6 +123,9 @@ class Judge {
 
   Verdict decide() const {
     if (total_.count == 0) return {.reason = "the mount was not measured"};
+    if (total_.seconds < kSecondsMin)
+      return {.reason = "it took only " + formatLatency(total_.seconds * 1e6) +
+                        "; use a larger --size or --duration"};
     const Part disks = diskPart(), links = linkPart();
     Verdict verdict{.diskUse = disks.use, .linkUse = links.use};
     std::tie(verdict.limit, verdict.reason) = choose(disks, links);
@@ -320,7 +323,7 @@ Assessment assess(const Measurements& measured) {
   for (const uint32_t ost : measured.osts) servers.insert(serverOf(measured.status, ost));
   all.serverCount = servers.size();
   all.isAllLocal = anyLocal && !anyRemote;
-  all.networkRate = totalOf(ranks, &RankResult::network, false).rate();
+  all.networkRate = totalOf(ranks, &RankResult::network).rate();
   all.writeRate = totalOf(ranks, [](auto& rank) { return rank.write.bytes; }).rate();
   all.readRate = totalOf(ranks, [](auto& rank) { return rank.read.bytes; }).rate();
   all.createRate = totalOf(ranks, &RankResult::create).rate();

@@ -51,7 +51,7 @@ struct ServerLink {
   double rate = 0, roundTripUs = 0;
 };
 
-// A total is 0 unless all ranks have the figure.
+// A total covers the ranks that have the figure.
 struct Assessment {
   std::vector<DiskResult> disks;  // by index
   std::vector<ServerLink> links;
