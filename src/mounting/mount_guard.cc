@@ -77,6 +77,10 @@ std::string mountTypeAt(const std::string& mountPoint) {
   return topMountAt(mountPoint).type;
 }
 
+std::string mountSourceAt(const std::string& mountPoint) {
+  return topMountAt(mountPoint).source;
+}
+
 bool isCovered(const std::string& mountPoint) {
   const MountLine top = topMountAt(mountPoint);
   return top.type == "tmpfs" && top.source == kCoverSource;

@@ -29,6 +29,7 @@ class MountGuard {
 
 // The type of the topmost mount at this path; empty if it is not a mount point.
 std::string mountTypeAt(const std::string& mountPoint);
+std::string mountSourceAt(const std::string& mountPoint);
 bool isCovered(const std::string& mountPoint);
 // Does nothing if the topmost mount is not a cover.
 void removeCover(const std::string& mountPoint);

@@ -56,16 +56,16 @@ uint64_t WaitingMount::waitedSeconds() const {
 
 std::string encodeWaitingMount(const WaitingMount& mount) {
   std::string bytes;
-  for (const auto& field :
-       {std::to_string(mount.pid), std::to_string(mount.sinceSeconds), mount.mountPoint,
-        mount.source, mount.reason.substr(0, kReasonBytesMax)})
+  for (const auto& field : {std::to_string(mount.pid), std::to_string(mount.sinceSeconds),
+                            std::to_string(mount.retrySeconds), mount.mountPoint, mount.source,
+                            mount.reason.substr(0, kReasonBytesMax)})
     bytes.append(field).push_back('\0');
   return bytes;
 }
 
 // The rest of a longer, earlier record can follow the last field.
 std::optional<WaitingMount> decodeWaitingMount(std::string_view bytes) {
-  std::array<std::string, 5> fields;
+  std::array<std::string, 6> fields;
   for (auto& field : fields) {
     const size_t end = bytes.find('\0');
     if (end == std::string_view::npos) return std::nullopt;
@@ -73,8 +73,9 @@ std::optional<WaitingMount> decodeWaitingMount(std::string_view bytes) {
     bytes.remove_prefix(end + 1);
   }
   const auto pid = parseUnsigned(fields[0]), since = parseUnsigned(fields[1]);
-  if (!pid || !since || !fields[2].starts_with('/')) return std::nullopt;
-  return WaitingMount{*pid, *since, fields[2], fields[3], fields[4], {}};
+  const auto retry = parseUnsigned(fields[2]);
+  if (!pid || !since || !retry || !fields[3].starts_with('/')) return std::nullopt;
+  return WaitingMount{*pid, *since, *retry, fields[3], fields[4], fields[5], {}};
 }
 
 std::vector<WaitingMount> listWaitingMounts() {
@@ -101,7 +102,8 @@ Status cancelWaitingMount(const WaitingMount& mount, std::chrono::seconds timeou
   return Done();
 }
 
-Status WaitingClaim::take(const std::string& source, const std::string& mountPoint) {
+Status WaitingClaim::take(const std::string& source, const std::string& mountPoint,
+                          uint64_t retrySeconds) {
   if (mkdir(kWaitingDirectory, 0755) == 0) chmod(kWaitingDirectory, 0755);
   const std::string turnPath = std::string(kWaitingDirectory) + "/lock";
   const Descriptor turn(open(turnPath.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
@@ -114,7 +116,7 @@ Status WaitingClaim::take(const std::string& source, const std::string& mountPoi
   if (!file || fcntl(*file, F_OFD_SETLK, &lock) != 0 || fchmod(*file, 0644) != 0)
     return Errno(errno);
   file_ = std::move(file);
-  mount_ = {0, secondsSinceBoot(), mountPoint, source, {}, path};
+  mount_ = {0, secondsSinceBoot(), retrySeconds, mountPoint, source, {}, path};
   publish("the first attempt is in progress");
   return Done();
 }

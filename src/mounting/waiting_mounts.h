@@ -17,6 +17,7 @@ namespace trainfs::mounting {
 struct WaitingMount {
   uint64_t pid = 0;           // of the helper, in its own PID namespace
   uint64_t sinceSeconds = 0;  // on CLOCK_BOOTTIME
+  uint64_t retrySeconds = 0;
   std::string mountPoint, source;
   std::string reason;  // why the last attempt failed
   std::string file;    // not stored
@@ -40,7 +41,7 @@ Status cancelWaitingMount(const WaitingMount& mount, std::chrono::seconds timeou
 class WaitingClaim {
  public:
   // EBUSY: another helper waits for this mount point.
-  Status take(const std::string& source, const std::string& mountPoint);
+  Status take(const std::string& source, const std::string& mountPoint, uint64_t retrySeconds);
   // These do nothing unless take() has succeeded.
   void publish(const std::string& reason);
   bool isCancelled() const;

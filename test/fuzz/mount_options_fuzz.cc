@@ -23,7 +23,7 @@ std::vector<std::string> fuzz::seeds() {
           std::string("2001:db8::1@tcp:2001:db8::") + '\0' + "=tcp:[fd00::3]:9@tcp:fd00::4@tcp:9",
           "user_xattr,acl=on,lazystatfs,nouser_fid2path,noacl,retry=3",
           "bg,retry=10000,context=\"a,fg\",fg=off,retry=1.5h,remount",
-          mounting::encodeWaitingMount({7, 100, "/mnt", "mds1:/trainfs", "no MDS", {}}),
+          mounting::encodeWaitingMount({7, 100, 120, "/mnt", "mds1:/trainfs", "no MDS", {}}),
           "cache_dir=/nvme/cache/,cache_size=1.5T",
           "ro,soft,soft_timeout=60,connect_timeout=10,threads=4,data_workers=2,lanes=1,uring=auto",
           "io_uring_q_depth=128,io_backend=epoll,stream=all,stream_min=64M,readahead_kb=4096,"

@@ -74,6 +74,7 @@ int translate(int argc, char** argv, MountRequest& request) {
     } else {
       if (places++ == 0 && isDevice(argument)) return refuseDevice(argument.c_str());
       (places == 1 ? request.source : request.mountPoint) = argument;
+      request.mountPointIndex = forClient.size();
       forClient.push_back(argument);
     }
   }

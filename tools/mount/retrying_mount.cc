@@ -1,6 +1,7 @@
 #include "retrying_mount.h"
 
 #include <fcntl.h>
+#include <sys/xattr.h>
 #include <syslog.h>
 #include <unistd.h>
 
@@ -62,6 +63,19 @@ bool isAwaitedBySystemd(const std::string& mountPoint) {
          (line->has("x-systemd.mount-timeout=infinity") || line->has("x-systemd.mount-timeout=0"));
 }
 
+// A client answers this request without a server.
+bool isServedAlready(const std::string& source, const std::string& mountPoint) {
+  return mountTypeAt(mountPoint) == "fuse.trainfs" && mountSourceAt(mountPoint) == source &&
+         getxattr(mountPoint.c_str(), "system.trainfs.features", nullptr, 0) >= 0;
+}
+
+bool mayNameRelativeFile(const std::string& argument) {
+  for (const std::string_view name : {"key=", "log_file="})
+    for (size_t at = 0; (at = argument.find(name, at)) != std::string::npos; at += name.size())
+      if (argument[at + name.size()] != '/') return true;
+  return argument == "--key";
+}
+
 std::string describeWaiting(const WaitingMount& other) {
   return "process " + std::to_string(other.pid) + " is already waiting to mount " + other.source +
          " at " + other.mountPoint;
@@ -121,8 +135,9 @@ int RetryingMount::run() {
 // Returns an exit status if this process must not mount. In the foreground, it waits for another
 // helper to end, and then finds that helper's mount or takes its place.
 std::optional<int> RetryingMount::claimOrLeave() {
+  const auto retrySeconds = static_cast<uint64_t>(request_.retry.retryTime().count());
   for (bool isFirst = true;;) {
-    const auto taken = claim_.take(request_.source, mountPoint_);
+    const auto taken = claim_.take(request_.source, mountPoint_, retrySeconds);
     if (taken) return std::nullopt;
     if (taken.error() != Errno(EBUSY)) {
       report(LOG_WARNING, std::string("tfs will not show this mount while it waits: /run: ") +
@@ -130,7 +145,8 @@ std::optional<int> RetryingMount::claimOrLeave() {
       return std::nullopt;
     }
     if (const auto other = findWaitingMount(mountPoint_)) {
-      if (other->source != request_.source) return refuseSecondMount(*other);
+      const bool givesUpSooner = wantsBackground_ && other->retrySeconds < retrySeconds;
+      if (other->source != request_.source || givesUpSooner) return refuseSecondMount(*other);
       if (std::exchange(isFirst, false)) report(LOG_NOTICE, describeWaiting(*other));
       if (wantsBackground_) return 0;
     }
@@ -171,7 +187,9 @@ Attempt RetryingMount::attempt() {
     if (const auto wrong = guard_.raise(mountPoint_); !wrong.empty())
       report(LOG_WARNING, "cannot keep writes out of " + mountPoint_ + ": " + wrong);
   }
-  return attemptMount(request_.forClient, [this] { return isCancelledAfterWait(); });
+  auto arguments = request_.forClient;
+  arguments.at(request_.mountPointIndex) = mountPoint_;
+  return attemptMount(arguments, [this] { return isCancelledAfterWait(); });
 }
 
 // Returns an exit status in the parent.
@@ -182,6 +200,8 @@ std::optional<int> RetryingMount::enterBackground() {
     return finish({.status = kMountSystemError,
                    .messages = std::string("mount.trainfs: fork: ") + std::strerror(errno) + "\n"});
   setsid();
+  // The caller's directory would stay busy.
+  if (std::ranges::none_of(request_.forClient, mayNameRelativeFile)) (void)!chdir("/");
   const Descriptor null(open("/dev/null", O_RDWR | O_CLOEXEC));
   for (const int number : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) dup2(*null, number);
   openlog("mount.trainfs", LOG_PID, LOG_DAEMON);
@@ -201,7 +221,11 @@ int RetryingMount::finish(const Attempt& last) {
   } else {
     relay(LOG_ERR, last.messages);
     if (last.isTemporary) report(LOG_ERR, "giving up on " + mountPoint_ + "; see the option retry");
-    if (guard_.hasCover()) guard_.raise(mountPoint_);  // The client may have removed it.
+    // systemd would take the cover for the mount, and start the units that require it.
+    if (runsInMountUnit())
+      removeCover(mountPoint_);
+    else if (guard_.hasCover())
+      guard_.raise(mountPoint_);  // The client may have removed it.
   }
   if (last.status != 0 && guard_.hasSetFlag())
     report(LOG_NOTICE,
@@ -248,6 +272,9 @@ int mountWithRetries(const MountRequest& request) {
   auto check = request.forClient;
   check.emplace_back("--check");
   if (const int status = runClient(check); status != 0) return status;
+  // During an outage, the client cannot compare the options. A later attempt would mount on top.
+  if (isServedAlready(request.source, canonicalPath(request.mountPoint))) return mountOnce(request);
+  close_range(STDERR_FILENO + 1, ~0U, 0);  // The caller's pipes and locks must not last for days.
   return RetryingMount(request).run();
 }
 

@@ -14,6 +14,7 @@ struct MountRequest {
   std::string source, mountPoint;
   std::vector<std::string> forClient;
   RetryOptions retry;
+  size_t mountPointIndex = 0;  // in `forClient`
   bool isFake = false;
 };
 

@@ -1,6 +1,7 @@
 # Under a real systemd, the manual's fstab line and the units bring up a cluster whose hosts boot in reverse order, and
 # shut a host down that is both server and client.
 # Full only: it boots systemd several times.
+# shellcheck disable=SC2016 # The hosts' shells expand these.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/containers/hosts.sh
@@ -88,6 +89,12 @@ expect_soon active state oss trainfs-gateway@gateway
 expect 1 mounts_at node /mnt/trainfs
 expect 1 mounts_at node /mnt/nfs_style
 expect boot on oss cat /mnt/trainfs/boots
+
+echo "-- a mount that fails for good fails its unit, also if its mount point needed a cover"
+run node "mkdir -p /mnt/wrong/runs; echo 'mds:/otherfs /mnt/wrong trainfs $options 0 0' >>/etc/fstab; systemctl daemon-reload"
+! on node systemctl start mnt-wrong.mount || fail "the unit has started"
+expect failed state node mnt-wrong.mount
+run node 'sed -i /otherfs/d /etc/fstab; chattr -i /mnt/wrong'
 
 echo "-- a host unmounts before its servers stop"
 run oss 'mkdir /mnt/trainfs/last; for i in {1..200}; do echo $i >/mnt/trainfs/last/$i; done; systemctl --no-block poweroff'

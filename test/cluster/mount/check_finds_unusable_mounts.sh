@@ -12,7 +12,7 @@ at_exit+=("umount -ql $WORK/keyed $WORK/sub $WORK/dying")
 outcome() { # WANTED STATUS WORDS PATH [TIMEOUT]
   local status=0
   timeout 60 "$tfs" check mount --json --timeout "${5:-50s}" "$4" >json 2>said || status=$?
-  grep -q "\"outcome\": *\"$1\"" json && [[ $status == "$2" && $(<said) == *"$3"* ]] ||
+  [[ $(<json) == *\"$1\"* && $status == "$2" && $(<said) == *"$3"* ]] ||
     fail "$4 is not $1: status $status: $(cat json said)"
 }
 is_refused() { grep -q '"refused": *true' <("$tfs" client status --json keyed); }
@@ -35,6 +35,8 @@ outcome not_mounted 107 "no trainfs" empty
 outcome not_mounted 107 "no trainfs" empty/runs
 echo "$source $WORK/empty trainfs nofail 0 0" >"$LIBMOUNT_FSTAB"
 grep -q "$WORK/empty: no trainfs" <("$tfs" check mount --timeout 1 2>&1) || fail "fstab was not checked"
+echo "$source $mnt/gone trainfs nofail 0 0" >"$LIBMOUNT_FSTAB"
+outcome not_mounted 107 "no trainfs" "$mnt/gone" # A nested mount is missing.
 rmdir "$mnt/gone"
 outcome removed 107 "removed" sub
 ! "$tfs" check all sub || fail "check all passes a removed directory"
@@ -70,5 +72,6 @@ minicluster kill "$leader"
 outcome ready 0 "" "$mnt"
 minicluster stop mds
 outcome unreachable 110 "no MDS responded" "$mnt" 2s
+outcome unreachable 110 "no MDS responded" "$mnt/uncached" 2s
 minicluster start mds
 outcome ready 0 "" "$mnt"

@@ -19,10 +19,10 @@ mkdir ramfs/point
 echo "$source $local/listed/ trainfs bg 0 0" >"$LIBMOUNT_FSTAB"
 
 helper() { "$build/tools/mount.trainfs" -o connect_timeout=1 "$@"; }
-exits() { # STATUS WORDS COMMAND...
+exits() { # STATUS PATTERN COMMAND...
   local status=0 said
   said=$("${@:3}" 2>&1) || status=$?
-  [[ $status == "$1" && $said == *"$2"* ]] || fail "${*:3}: status $status: $said"
+  [[ $status == "$1" && $said == *$2* ]] || fail "${*:3}: status $status: $said"
 }
 is_guarded() { ! mkdir -p "$1/runs/1" 2>/dev/null && ! touch "$1/file" 2>/dev/null; }
 mounts_at() { awk -v at="$local/$1" '$2 == at {print $3}' /proc/self/mounts; }
@@ -40,6 +40,17 @@ if cluster_has keys; then
   key=$(make_key revoked)
   "$tfs" key revoke revoked "$source"
   exits 32 "revoked" helper -o "bg,key=$key" "$source" failed
+  # A server under load drops handshakes. That looks like a refusal, but is temporary.
+  coproc python3 -uc '
+import socket
+server = socket.create_server(("127.0.0.1", 0))
+print(server.getsockname()[1])
+while True:
+    with server.accept()[0] as peer:
+        peer.recv(1)'
+  at_exit+=("kill $COPROC_PID")
+  read -r port <&"${COPROC[0]}"
+  exits 32 "with TLS*giving up" helper -o retry=0,connect_timeout=30 "127.0.0.1:$port:/trainfs" failed
 fi
 is_guarded failed || fail "a failed mount is not guarded"
 
@@ -60,6 +71,7 @@ for point in plain listed littered ramfs/point front; do is_guarded $point || fa
 exits 1 "cannot reach an MDS" "$tfs" client status plain
 exits 1 "$local/late: not mounted yet" "$tfs" client status
 exits 107 "cannot reach an MDS" "$tfs" check mount littered/runs
+exits 32 "already waiting" helper -o bg "$source" front # That one gives up sooner.
 exits 0 "already waiting" helper -o bg "$source" plain
 exits 32 "already waiting" helper -o bg "$source/data" plain
 exits 32 "already waiting" helper "$source" plain

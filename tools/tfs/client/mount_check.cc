@@ -34,10 +34,9 @@ class MountProbe {
 
   nlohmann::json run() {
     if (auto failure = findMount()) return *failure;
-    step(outcomeOf("unresponsive", "its client did not respond " + within_ +
-                                       "; check whether the process is stopped"));
+    step(clientIsSilent());
     if (auto failure = askClient()) return *failure;
-    step(outcomeOf("unreachable", "no MDS responded " + within_ + "; see 'tfs health'"));
+    step(mdsIsSilent());
     // A soft mount's timeout can be shorter than ours. The time limit ends these loops.
     int error = 0;
     while ((error = askMds()) == EIO) std::this_thread::sleep_for(kProbeEvery);
@@ -58,6 +57,15 @@ class MountProbe {
                resultIfLate);
   }
 
+  nlohmann::json clientIsSilent() const {
+    return outcomeOf("unresponsive", "its client did not respond " + within_ +
+                                         "; check whether the process is stopped");
+  }
+
+  nlohmann::json mdsIsSilent() const {
+    return outcomeOf("unreachable", "no MDS responded " + within_ + "; see 'tfs health'");
+  }
+
   static nlohmann::json outcomeOfCallError(int error) {
     if (error == ENOTCONN || error == ECONNABORTED)
       return outcomeOf("dead", "its client has exited; unmount it and mount it again");
@@ -66,12 +74,40 @@ class MountProbe {
     return outcomeOf("failed", std::strerror(error));
   }
 
+  // Without this, a path below a missing mount would pass if another trainfs mount is above that.
+  Failure findMissingMount(const std::vector<Mount>& mounts) const {
+    const std::string below = mounting::normalPath(path_) + "/";
+    const Mount* above = mountOf(mounts, path_);
+    const auto isMissing = [&](const std::string& point) {
+      return above != nullptr && below.starts_with(point + "/") &&
+             point.starts_with(above->point + "/");
+    };
+    if (const auto waiting = waitingMountOf(path_); waiting && isMissing(waiting->mountPoint))
+      return notMounted(waiting);
+    for (const auto& line : mounting::readFstab())
+      if (isMissing(line.mountPoint) && !line.has("x-systemd.automount")) return notMounted({});
+    return std::nullopt;
+  }
+
+  // The client of the mount above the path can say more than a failed lookup does.
+  Failure askClientAbove() {
+    const auto mounts = trainfsMounts();
+    if (auto failure = findMissingMount(mounts)) return failure;
+    const Mount* mount = mountOf(mounts, path_);
+    if (mount == nullptr) return std::nullopt;
+    client_.path = mount->point;
+    step(clientIsSilent());
+    if (auto failure = askClient()) return failure;
+    step(mdsIsSilent());
+    return std::nullopt;
+  }
+
   // O_DIRECTORY triggers an automount. The open of a mount point sends no request to its client.
   Failure findMount() {
     const auto waiting = waitingMountOf(path_);
-    step(waiting ? outcomeOf("waiting", outcomeOfWaiting(*waiting)["reason"])
-                 : outcomeOf("unresponsive", "the lookup of this path did not finish " + within_ +
-                                                 "; its client or the MDS does not respond"));
+    step(waiting ? notMounted(waiting)
+                 : outcomeOf("unresponsive", "the lookup of this path did not finish " + within_));
+    if (auto failure = askClientAbove()) return failure;
     file_ = Descriptor(open(path_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
     isDirectory_ = file_ || errno != ENOTDIR;
     if (!isDirectory_) file_ = Descriptor(open(path_.c_str(), O_PATH | O_CLOEXEC));
@@ -87,15 +123,11 @@ class MountProbe {
     return notMounted(waitingMountOf(std::filesystem::read_symlink(client_.path, ignored)));
   }
 
-  // The client of the mount above the path can say more than the error does.
   nlohmann::json explainFailedLookup(int error,
                                      const std::optional<mounting::WaitingMount>& waiting) {
     if (waiting) return notMounted(waiting);
-    const auto mounts = trainfsMounts();
-    const Mount* mount = mountOf(mounts, path_);
-    if (mount == nullptr)
+    if (client_.path.empty())
       return error == ENOENT || error == ENODEV ? notMounted({}) : outcomeOfCallError(error);
-    client_.path = mount->point;
     return askClient().value_or(outcomeOfCallError(error));
   }
 
