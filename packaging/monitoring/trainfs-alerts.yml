@@ -29,7 +29,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.target }} of {{ $labels.fs }} expires within two weeks"
-          description: "Run `tfs key rotate`, and install the new file."
+          description: "Run `tfs key rotate NAME --expires TIME`, and install the new file."
+      - alert: TrainfsKeyGraceEnds
+        expr: max by (fs, target) (trainfs_health_findings{kind="key_grace_ends"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes of {{ $labels.fs }} still use the {{ $labels.target }}"
+          description: "Install the new key file on the nodes that `tfs health` names."
       - alert: TrainfsBackupHeld
         expr: max by (fs, target) (trainfs_health_findings{kind="backup_held"}) > 0
         labels: {severity: warning}

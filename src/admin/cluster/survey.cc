@@ -151,7 +151,12 @@ bool askMountInstead(const Mount& mount, ClusterSurvey& survey) {
   if (survey.mdts[0].upCount() != 0 || mount.relayPoint.empty()) return false;
   auto status = askThroughMount(mount, kStatusTargets, kSecondOpinionTimeout);
   if (!status.error.empty()) return false;
-  survey.mdts[0] = surveyMdt(mount.servers, mount, 0);  // the servers may just have started
+  // The servers may just have started, and the mount may know replicas that the source lacks.
+  auto seeds = mount.servers;
+  for (const auto& mdt : status.mdts)
+    for (const auto& replica : mdt.replicas)
+      if (mdt.index == 0 && std::ranges::count(seeds, replica) == 0) seeds.push_back(replica);
+  survey.mdts[0] = surveyMdt(seeds, mount, 0);
   if (survey.mdts[0].upCount() != 0) return false;
   survey.status = std::move(status);
   survey.isOnlyThroughMount = true;

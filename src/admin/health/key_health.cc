@@ -37,20 +37,24 @@ bool isPersonalKey(const auth::KeyInfo& key) {
   return key.user.has_value() || key.isLimitedToDirectory();
 }
 
-// For how long the newest generation was issued. The MDS does not store the time of a rotation, so
-// this is an estimate for a rotated key: from the end of its grace period, which is a day by
-// default, or from the mean time between its rotations.
-int64_t lifetimeOfKey(const ListedKey& listed) {
-  const auth::KeyInfo& key = listed.key;
-  const int64_t mean = (key.expires - listed.created) / std::max<int64_t>(key.generation, 1);
-  if (listed.previousUntil == 0) return mean;
-  return std::min(mean, std::max<int64_t>(key.expires - listed.previousUntil, 0) + kKeyDay);
+// Alert rules match the kind, and must be able to leave personal keys out.
+const char* expiryKindOf(const auth::KeyInfo& key) {
+  return isPersonalKey(key) ? "key_expires_personal" : "key_expires";
 }
 
-// A key that is short-lived by design must be quiet for most of its life.
+// For how long the newest generation was issued. The MDS does not store the time of a rotation, so
+// for a rotated key this is the mean over its generations.
+int64_t lifetimeOfKey(const ListedKey& listed) {
+  return (listed.key.expires - listed.created) / std::max<int64_t>(listed.key.generation, 1);
+}
+
+// A key that is short-lived by design must be quiet for most of its life. A server or admin key
+// counts as such only if it is renewed that often.
 int64_t noticeSecondsOfKey(const ListedKey& listed) {
-  if (listed.key.role != auth::Role::kClient && listed.key.generation == 1) return kKeyNoticeMax;
-  return std::clamp(lifetimeOfKey(listed) / 3, kKeyNoticeMin, kKeyNoticeMax);
+  const int64_t lifetime = lifetimeOfKey(listed);
+  const bool isRenewedOften = listed.key.generation > 1 && lifetime <= kKeyNoticeMax / 2;
+  if (listed.key.role != auth::Role::kClient && !isRenewedOften) return kKeyNoticeMax;
+  return std::clamp(lifetime / 3, kKeyNoticeMin, kKeyNoticeMax);
 }
 
 bool expiresSoon(const ListedKey& listed, int64_t now) {
@@ -127,7 +131,7 @@ std::optional<DatedFinding> findKeyExpiry(const std::string& source, const Liste
       listed.expired ? "it has expired" : "it expires " + describeKeyEnd(key.expires, now);
   if (isInUse) cause += "; it is used by " + describeKeyUsers(users);
   return DatedFinding{{.severity = severityOfKeyEnd(key, isInUse && isNear),
-                       .kind = "key_expires",
+                       .kind = expiryKindOf(key),
                        .target = keyTargetOf(key.role, key.name),
                        .cause = cause,
                        .effect = std::string("after its expiry, ") + lossWithoutKey(key.role),
@@ -142,7 +146,7 @@ std::optional<DatedFinding> findGraceEnd(const std::string& source, const Listed
   if (users.empty() || !graceEndsSoon(listed, now)) return {};
   return DatedFinding{
       {.severity = severityOfKeyEnd(key, listed.previousUntil - now <= kGraceDegradedSeconds),
-       .kind = "key_expires",
+       .kind = "key_grace_ends",
        .target = "previous generation of the " + keyTargetOf(key.role, key.name),
        .cause = fmt::format("its grace period ends {}; it is used by {}",
                             describeKeyEnd(listed.previousUntil, now), describeKeyUsers(users)),
@@ -217,7 +221,7 @@ std::vector<HealthFinding> diagnoseOwnKey(const Mount& mount, int64_t now) {
   if (!key || key->expires == 0) return {};
   if (key->expires - now >= (isPersonalKey(*key) ? kKeyNoticeMin : kKeyNoticeMax)) return {};
   return {{.severity = Severity::kNotice,
-           .kind = "key_expires",
+           .kind = expiryKindOf(*key),
            .target = keyTargetOf(key->role, key->name),
            .cause = "it expires " + describeKeyEnd(key->expires, now) + "; this command uses it",
            .effect = std::string("after its expiry, ") + lossWithoutKey(key->role),
@@ -231,7 +235,10 @@ std::vector<HealthFinding> diagnoseKeys(const std::string& source, const KeyFact
   std::map<uint64_t, KeyUsers> usersOf;
   for (const auto& peer : facts.peers) usersOf[peer.keyId].push_back(&peer);
   std::map<uint64_t, const ListedKey*> keyOf;
-  std::vector<DatedFinding> ending, refusals;
+  std::map<std::string, std::vector<DatedFinding>> byKind;
+  const auto add = [&byKind](const std::optional<DatedFinding>& found) {
+    if (found) byKind[found->finding.kind].push_back(*found);
+  };
   for (const auto& listed : facts.keys) {
     keyOf[listed.key.id] = &listed;
     // The generation of a session that is not connected is unknown, but none outlives the newest.
@@ -240,16 +247,14 @@ std::vector<HealthFinding> diagnoseKeys(const std::string& source, const KeyFact
       for (const PeerAuth* peer : users->second)
         (peer->generation != 0 && peer->generation < listed.key.generation ? previous : newest)
             .push_back(peer);
-    if (auto found = findKeyExpiry(source, listed, newest, now)) ending.push_back(*found);
-    if (auto found = findGraceEnd(source, listed, previous, now)) ending.push_back(*found);
+    add(findKeyExpiry(source, listed, newest, now));
+    add(findGraceEnd(source, listed, previous, now));
   }
   std::map<uint64_t, std::vector<const RefusedPeer*>> refusedOf;
   for (const auto& peer : facts.refused) refusedOf[peer.keyId].push_back(&peer);
-  for (const auto& [id, peers] : refusedOf)
-    refusals.push_back(describeRefusal(source, keyOf[id], peers, now));
+  for (const auto& [id, peers] : refusedOf) add(describeRefusal(source, keyOf[id], peers, now));
   std::vector<HealthFinding> findings;
-  addBoundedFindings(std::move(refusals), source, findings);
-  addBoundedFindings(std::move(ending), source, findings);
+  for (auto& [kind, dated] : byKind) addBoundedFindings(std::move(dated), source, findings);
   return findings;
 }
 
@@ -275,8 +280,14 @@ CheckResult checkKeys(const Mount& mount, const ClusterSurvey& survey) {
       })) {
     auto used = surveyAuth(first);
     facts.peers = std::move(used.peers);
+    // Only a leader knows the sessions.
+    result.hasFailed = std::ranges::none_of(used.servers, [](const ServerAuth& server) {
+      return server.mdt == 0 && server.leads && server.error.empty();
+    });
     if (const auto silent = used.unreachable(); !silent.empty())
       result.unchecked.push_back({kKeysCheck, "the keys in use at " + listKeyUsers(silent)});
+    else if (result.hasFailed)
+      result.unchecked.push_back({kKeysCheck, "the keys in use: MDT0000 has no leader"});
   }
   result.findings = diagnoseKeys(mount.source, facts);
   return result;

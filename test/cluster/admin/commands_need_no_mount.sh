@@ -11,6 +11,8 @@ mkdir -p "$mnt/tree/sub" "$mnt/other/.snapshots"
 "$tfs" mkdir -i 1 "$mnt/tree/far"
 touch "$mnt/tree/sub/file" "$mnt/tree/far/"{1..70}
 ln -s sub "$mnt/tree/link"
+ln -s /other "$mnt/tree/absolute"
+ln -s loop "$mnt/tree/loop"
 "$tfs" snapshot create "$mnt/tree/sub" first >/dev/null
 fid=$("$tfs" path2fid "$mnt/tree/far/7")
 minicluster stop client0
@@ -66,6 +68,9 @@ expect "" admin project -cr "$fs/tree/far"
 admin project -C "$fs/tree/far/7"
 says "far/7 - project identifier is not set" project -c "$fs/tree/far"
 declines "No such file" project "$fs/missing"
+declines "absolute symbolic link" project -srp 9 "$fs/tree/absolute/"
+declines "Too many levels" project "$fs/tree/loop/file"
+expect "    0 - $fs/tree/link/../link/file" admin project "$fs/tree/link/../link/file"
 refused 1 "not permitted" user_tfs --key node.key project -p 8 "$fs/tree/sub/file"
 refused 1 "access denied" user_tfs project "$fs/tree"
 admin setquota -p 7 -I 500 "$fs"
@@ -90,6 +95,7 @@ admin auth require "$fs"
 admin auth encrypt off "$fs"
 declines "require" auth enable "$fs"
 admin key create job --path /tree -o job.key "$fs"
+refused 1 "limited to a directory" user_tfs --key job.key path2fid "$fs/tree"
 admin key rotate job -o next.key "$fs"
 says "directory /tree" key show next.key
 admin key revoke job "$fs"

@@ -34,15 +34,17 @@ expect 1 grep -c . <(findings)
 
 # ---- a grace period ----
 "$tfs" key rotate daily --expires 1d -o "$WORK/next.key" "$fs"
-check "^notice key_expires previous generation of the client key 'daily': its grace period ends in 23h.*/daily "
+check "^notice key_grace_ends previous generation of the client key 'daily': its grace period ends in 23h.*/daily "
 cp "$WORK/next.key" "$cluster/keys/daily.key"
 is_quiet_about() { ! reports "'$1'"; }
 until_true 60 is_quiet_about daily
 
 "$tfs" key rotate server --grace 10m -o "$WORK/server.key" "$fs"
-check "^degraded key_expires previous generation of the server key 'server': .*OSS of trainfs-OST0000"
+check "^degraded key_grace_ends previous generation of the server key 'server': .*OSS of trainfs-OST0000"
 "$tfs" key rotate admin --grace 10m -o "$WORK/admin.key" "$fs"
-check "^degraded key_expires previous generation of the admin key 'admin': .*trainfs-manager"
+check "^degraded key_grace_ends previous generation of the admin key 'admin': .*trainfs-manager"
+! "$tfs" health "$fs" >/dev/null || fail "the file system is not degraded"
+"$tfs" health --wait 60 "$fs" >/dev/null || fail "a key stops a script that waits for the servers"
 
 # ---- other callers learn only about their own key ----
 expect "" findings --key "$(make_key watcher --read-only)"
@@ -51,7 +53,8 @@ grep -q "not checked: keys: it needs an admin key" <("$tfs" health --key "$clust
   fail "health hides a gap"
 
 # ---- refusals ----
-"$tfs" key rotate daily --grace 1s -o "$WORK/last.key" "$fs"
+"$tfs" key rotate daily --grace 1s -o "$WORK/last.key" "$fs" 2>"$WORK/said"
+grep -q "still expires" "$WORK/said" || fail "a rotation that does not renew the key is silent"
 "$tfs" key revoke soon "$fs"
 until_true 60 reports "^degraded key_refused client key 'daily': MDT0000 refuses 1 node (127.0.0.1): .*has been rotated"
 until_true 60 reports "^notice key_refused client key 'soon': .*has been revoked"

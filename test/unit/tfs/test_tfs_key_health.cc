@@ -29,6 +29,12 @@ TEST_CASE("the severity of an expiry rises as it nears") {
     facts.peers = {{.kind = "client", .name = "gpu1", .keyId = 5}};
     CHECK(severityAt(facts, kHour) == 1);
   }
+  SECTION("a rotation that keeps the expiry does not silence it") {
+    facts.keys[0].key.generation = facts.peers[0].generation = 2;
+    facts.keys[0].previousUntil = facts.keys[0].key.expires;
+    CHECK(severityAt(facts, 13 * kDay) == 0);
+    CHECK(severityAt(facts, 20 * kHour) == 1);
+  }
   SECTION("a person's key stays a notice") {
     facts.keys[0].key.user.emplace();
     CHECK(severityAt(facts, 60) == 0);
@@ -43,13 +49,12 @@ TEST_CASE("the severity of an expiry rises as it nears") {
 }
 
 TEST_CASE("a key that is renewed every day is quiet until a renewal is missed") {
-  auto facts = factsWithOneKey(402 * kDay);
+  auto facts = factsWithOneKey(30 * kDay);
   ListedKey& listed = facts.keys[0];
   listed.key.role = auth::Role::kAdmin;
-  listed.key.generation = facts.peers[0].generation = 3;
-  listed.previousUntil = listed.key.expires - kDay;  // each generation lasts two days
+  listed.key.generation = facts.peers[0].generation = 29;
   CHECK(severityAt(facts, kDay) == -1);
-  CHECK(severityAt(facts, 12 * kHour) == 0);
+  CHECK(severityAt(facts, 6 * kHour) == 0);
   CHECK(severityAt(facts, kHour) == 1);
 }
 
@@ -66,7 +71,7 @@ TEST_CASE("the findings are bounded for thousands of keys and nodes") {
   const auto findings = diagnoseKeys("mds:/fs", facts);
   REQUIRE(findings.size() == 2 * (kKeyFindingsMax + 1));
   for (const auto& finding : findings) CHECK(finding.cause.size() < 1200);
-  const auto& first = findings[kKeyFindingsMax + 1];
+  const auto& first = findings.front();
   CHECK(first.target == "client key 'key3999'");
   CHECK(first.cause.find("on 4000 nodes") != std::string::npos);
   CHECK(findings.back().cause.starts_with("3980 more keys"));

@@ -27,6 +27,9 @@ UnmountedFile UnmountedFiles::open(const std::string& word, bool followsLink) {
     throw;
   }
   const auto file = volume->find(end == word.size() ? "/" : word.substr(end), followsLink);
+  if (file.errnoOrZero() == EXDEV)
+    throw Failure(EXDEV, "'" + word + "' has an absolute symbolic link, which only a mount can " +
+                             "follow; give the real path");
   if (const int error = file.errnoOrZero())
     throw Failure(error, "'" + word + "': " + std::strerror(error));
   return {fileSystem, *volume, *file};

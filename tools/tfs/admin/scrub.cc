@@ -18,6 +18,7 @@
 #include "admin/output/sizes.h"
 #include "admin/services/ost_admin_client.h"
 #include "tfs/access/sources.h"
+#include "tfs/access/unmounted.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
 #include "trainfs/protocol/object_id.h"
@@ -45,9 +46,20 @@ struct ScrubRequest {
 
 // ---- status ----
 
-// Empty without a mount, without root, or if the file has been removed.
-std::string pathOf(const Mount& mount, InodeId inode) {
-  if (mount.point.empty()) return {};
+std::string unmountedPathOf(const Mount& mount, InodeId inode, UnmountedFiles& files) {
+  const auto source = mount.source.substr(0, mount.source.find(":/") + 2) + mount.fsname;
+  try {
+    const auto names = files.open(source).volume.names(inode);
+    const bool isKnown = names && !names->empty() && !names->front().path.empty();
+    return isKnown ? source + names->front().path : "";
+  } catch (const Failure&) {
+    return {};  // the FID is still shown
+  }
+}
+
+// Empty if the caller is not an administrator, or if the file has been removed.
+std::string pathOf(const Mount& mount, InodeId inode, UnmountedFiles& files) {
+  if (mount.point.empty()) return unmountedPathOf(mount, inode, files);
   const auto names = readNames(mount.point, inode);
   if (!names) return {};
   for (const auto& name : *names)
@@ -65,11 +77,12 @@ nlohmann::json scrubTimeJson(int64_t seconds) {
   return seconds == 0 ? nlohmann::json() : nlohmann::json(jsonTime({.seconds = seconds}));
 }
 
-nlohmann::json scrubJson(const Mount& mount, const ClusterStatus& status, const TargetStatus& ost) {
+nlohmann::json scrubJson(const Mount& mount, const ClusterStatus& status, const TargetStatus& ost,
+                         UnmountedFiles& files) {
   const auto& scrub = ost.scrub;
   auto objects = nlohmann::json::array();
   for (const auto& object : scrub.corruptObjects) {
-    const auto path = pathOf(mount, object.inode);
+    const auto path = pathOf(mount, object.inode, files);
     objects.push_back({{"object", objectIdHex(object)},
                        {"fid", formatFid(object.inode)},
                        {"path", textOrNull(path)}});
@@ -98,12 +111,12 @@ std::string scrubLine(const ClusterStatus& status, const TargetStatus& ost) {
       scrub.finishedSeconds == 0 ? "never" : finished.substr(0, finished.find('.')) + "Z");
 }
 
-std::string corruptLines(const Mount& mount, const TargetStatus& ost) {
+std::string corruptLines(const Mount& mount, const TargetStatus& ost, UnmountedFiles& files) {
   const auto name = targetLabel(mount.fsname, "OST", ost.index);
   const auto& objects = ost.scrub.corruptObjects;
   std::string text;
   for (const auto& object : objects) {
-    const auto path = printable(pathOf(mount, object.inode));
+    const auto path = printable(pathOf(mount, object.inode, files));
     text += fmt::format("corrupt: {} object {} of {}{}\n", name, objectIdHex(object),
                         formatFid(object.inode), path.empty() ? "" : " " + path);
   }
@@ -120,15 +133,16 @@ uint64_t printScrubStatus(const ScrubRequest& request, const Mount& mount,
   auto table = fmt::format("{:<20} {:<8} {:>17} {:>10} {:>8} {:>7}  {}\n", "OST", "STATE",
                            "OBJECTS", "VERIFIED", "REPAIRED", "CORRUPT", "LAST FINISHED");
   std::string details;
+  UnmountedFiles files;
   uint64_t corrupt = 0;
   for (const auto& ost : status.osts) {
     if (!request.covers(ost.index)) continue;
     corrupt += ost.active ? ost.scrub.corrupt : 0;
     if (request.json) {
-      all.push_back(scrubJson(mount, status, ost));
+      all.push_back(scrubJson(mount, status, ost, files));
     } else {
       table += scrubLine(status, ost);
-      details += corruptLines(mount, ost);
+      details += corruptLines(mount, ost, files);
     }
   }
   std::fputs((request.json ? jsonBlock(all) + "\n" : table + details).c_str(), stdout);

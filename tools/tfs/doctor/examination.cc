@@ -74,6 +74,11 @@ void noteGaps(Examination& exam) {
   } else if (seen.mounts.empty()) {
     skipChecks(exam, {"fuse", "access", "striping", "cache", "kernel"}, "no mount has reported");
     addGap(exam, {"disks", "network"}, "latencies: no mount has reported");
+    addGap(exam, {"clocks"}, "the clients: no mount has reported");
+  } else if (seen.mounts.size() < exam.status.sessionCount) {
+    addGap(exam, {"kernel", "clocks"},
+           fmt::format("{} of {} clients are idle or stopped, and have not reported",
+                       exam.status.sessionCount - seen.mounts.size(), exam.status.sessionCount));
   }
   if (!exam.status.error.empty())
     skipChecks(exam, {"balance", "placement", "failover", "write-behind", "clocks", "kernel"},

@@ -195,6 +195,10 @@ void rotateKey(const KeyArguments& arguments) {
     std::printf("generation %u is valid until %s", key.generation, formatKeyTime(until).c_str());
   std::printf("; copy the new file over the old one on every node that has it\n");
   if (listed.inGrace) std::printf("generation %u is no longer valid\n", key.generation - 1);
+  constexpr int64_t kExpiryWarningSeconds = int64_t{14} * 24 * 3600;
+  if (!expires && newExpiry != 0 && newExpiry - std::time(nullptr) < kExpiryWarningSeconds)
+    warning(kKey.name, "the key still expires at " + formatKeyTime(newExpiry) +
+                           "; only a rotation with --expires renews it");
 }
 
 }  // namespace trainfs::tfs

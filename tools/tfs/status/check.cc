@@ -214,7 +214,7 @@ int runCheck(int argc, char** argv) {
   int result =
       forEachFileSystem(kCheck.name, words, [&](const Mount& mount, const ClusterStatus& status) {
         if (isDenial(status.error))
-          return failure(kCheck.name, mount.point + ": cannot check: " + status.error, EPERM);
+          return failure(kCheck.name, mount.place() + ": cannot check: " + status.error, EPERM);
         int code =
             reportCheck(mount.fsname, examineServers(kinds, mount, status), json ? &all : nullptr);
         bool silent = !status.error.empty() && !kinds.mdts && !kinds.mgts;
@@ -225,7 +225,7 @@ int runCheck(int argc, char** argv) {
 }
 
 constexpr const char* kCheckHelp =
-    R"(Usage: tfs check [--json] {osts|mdts|mgts|all|servers} [PATH]...
+    R"(Usage: tfs check [--json] {osts|mdts|mgts|all|servers} [PATH|SOURCE]...
        tfs check [--json] [--timeout DURATION] mount [PATH]...
 Checks that the servers of the file system that contains PATH respond (default: all mounted trainfs
 file systems). An OST is active if it is in contact with the MDS and its data ports accept

@@ -36,11 +36,21 @@ std::string progressLine(const HealthReport& report, const ReplicationSummary& s
   return printable(fmt::format("waiting: {}: {}", worst.target, worst.cause));
 }
 
+// A script waits for the servers and the copies, as between the steps of an upgrade. It must not be
+// stopped by one node with an old key, or by a manager that it has yet to start.
+void demoteFindingsThatNeedNoWait(HealthReport& report) {
+  for (auto& finding : report.findings)
+    if (finding.kind.starts_with("key_") || finding.kind == kNoManagerKind)
+      finding.severity = Severity::kNotice;
+  std::ranges::stable_sort(report.findings, std::greater{}, &HealthFinding::severity);
+}
+
 // Every attempt looks for the leader again, so an MDS failover only delays the result.
-HealthReport waitUntilHealthy(const Mount& mount, Clock::time_point deadline) {
+HealthReport waitUntilHealthy(const Mount& mount, Clock::time_point deadline, bool waits) {
   const auto start = Clock::now();
   for (;;) {
     auto report = examineHealth(mount);
+    if (waits) demoteFindingsThatNeedNoWait(report);
     const auto summary = summarizeReplication(report.survey.status);
     const auto now = Clock::now();
     if (now >= deadline || isDenial(report.survey.status.error) ||
@@ -103,7 +113,7 @@ int runHealth(int argc, char** argv) {
     if (mount.fsname.empty())
       return usageError(kHealth.name,
                         "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
-    const auto report = waitUntilHealthy(mount, deadline);
+    const auto report = waitUntilHealthy(mount, deadline, waitSeconds != 0);
     // EPERM would read as "degraded".
     if (const auto& reason = report.survey.status.error; isDenial(reason))
       return failure(kHealth.name, mount.source + ": cannot check: " + reason, EACCES);

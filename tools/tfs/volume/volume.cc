@@ -27,6 +27,7 @@ using library::Task;
 
 constexpr uint32_t kVolumeConnectSeconds = 15;  // as other commands wait for an election
 constexpr size_t kEntriesPerRead = 64;
+constexpr int kVolumeLinksMax = 40;  // as Linux
 
 library::Options volumeOptions(const Mount& fileSystem) {
   library::Options options;
@@ -36,6 +37,10 @@ library::Options volumeOptions(const Mount& fileSystem) {
     throw Failure(EINVAL, fileSystem.source + ": " + wrong);
   const auto choice = chooseKey(fileSystem);
   if (!choice.error.empty()) throw Failure(EPERM, choice.error);
+  // The root of its session would be that directory, and a path would name another file.
+  if (const auto key = ownKey(fileSystem); key && key->isLimitedToDirectory())
+    throw Failure(EPERM, "a key that is limited to a directory needs a mount; " +
+                             keyAdvice(fileSystem, true));
   if (choice.keyring) options.keyFile = choice.keyring->file();
   options.soft = true;
   options.connectTimeoutSeconds = kVolumeConnectSeconds;
@@ -57,6 +62,28 @@ Result<VolumeFile> volumeFileOf(const Result<Found>& found) {
   if (!*found) return Errno(ENOENT);
   const Attributes& inode = found->attributes;
   return VolumeFile{found->id(), inode.mode, inode.links, inode.project, inode.flags};
+}
+
+// The library would resolve an absolute link from the root of the file system. On a mount it leads
+// to a path of the node.
+Task<Found> findWithoutAbsoluteLinks(Call& call, std::string path, bool followsLast) {
+  int links = 0;
+  for (size_t start = 0;;) {
+    const size_t end = std::min(path.find('/', path.find_first_not_of('/', start)), path.size());
+    const bool isLast = end == path.size();
+    auto found = co_await library::find(call, path.substr(0, end), library::LastLink::kKeep);
+    if (!found) co_return found.error();
+    if (!S_ISLNK(found->attributes.mode) || (isLast && !followsLast)) {
+      if (isLast) co_return std::move(found);
+      start = end;
+      continue;
+    }
+    const auto target = co_await library::linkTarget(call, found->id());
+    if (!target) co_return target.error();
+    if (target->starts_with('/')) co_return Errno(EXDEV);
+    if (++links > kVolumeLinksMax) co_return Errno(ELOOP);
+    path = path.substr(0, start) + "/" + *target + path.substr(end);
+  }
 }
 
 // Runs act(call, found), which returns a Task<T>, if the caller is root.
@@ -146,9 +173,9 @@ Volume::Volume(const Mount& fileSystem) : state_(std::make_unique<State>()) {
 Volume::~Volume() = default;
 
 Result<VolumeFile> Volume::find(const std::string& path, bool followsLink) {
-  const auto last = followsLink ? library::LastLink::kFollow : library::LastLink::kKeep;
-  return volumeFileOf(library::runMetadataCall<Found>(
-      state_->actor, [&](Call& call) { return library::find(call, path, last); }));
+  return volumeFileOf(library::runMetadataCall<Found>(state_->actor, [&](Call& call) {
+    return findWithoutAbsoluteLinks(call, path, followsLink);
+  }));
 }
 
 Result<VolumeFile> Volume::lookUp(InodeId directory, const std::string& name) {
