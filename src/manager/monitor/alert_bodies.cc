@@ -128,6 +128,7 @@ std::vector<std::string> alertmanagerBodies(const AlertOrigin& origin, const Ale
   };
   for (const auto& finding : alert.findings) add(finding, false);
   for (const auto& finding : alert.ended) add(finding, true);
+  if (bodies.empty()) bodies.emplace_back("[");  // which shows whether the receiver is back
   for (auto& body : bodies) body += "]";
   return bodies;
 }

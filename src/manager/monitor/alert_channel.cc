@@ -50,7 +50,7 @@ AlertRecord AlertChannel::observe(const Alert::Findings& findings, bool isStandb
   const MutexLock lock(mutex_);
   isHeld_ = true;
   policy_.observe(findings, isStandby, record, AlertPolicy::Clock::now());
-  if (policy_.isSilent()) status_.failure.clear();
+  if (policy_.isSilent() && !policy_.due()) status_.failure.clear();
   return policy_.record();
 }
 

@@ -18,7 +18,9 @@ struct Delivery {
     kRefused,  // it would be refused again
   };
   Outcome outcome = Outcome::kDelivered;
-  std::string reply = {};  // one short line without secrets; empty if there was nothing to send
+  // One short line, or empty if there was nothing to send. Only the output of a command, which
+  // follows a colon, can have a secret.
+  std::string reply = {};
   std::chrono::seconds retryAfter{0};
 };
 

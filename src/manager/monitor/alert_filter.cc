@@ -2,40 +2,45 @@
 
 namespace trainfs::manager {
 
+void AlertFilter::see(const tfs::HealthFinding& finding, bool isRecorded, Clock::time_point now) {
+  const auto [position, isNew] = entries_.try_emplace(identityOf(finding));
+  Entry& entry = position->second;
+  if (isNew) entry.begun = now;
+  entry.finding = finding;
+  entry.goneSince.reset();
+  if (isRecorded || now - entry.begun >= delay_) entry.passes = true;
+}
+
+Alert::Findings AlertFilter::passing() const {
+  Alert::Findings findings;
+  for (const auto& [identity, entry] : entries_)
+    if (entry.passes) findings.push_back(entry.finding);
+  sortWorstFirst(findings);
+  return findings;
+}
+
 Alert::Findings AlertFilter::update(const Alert::Findings& findings,
                                     const std::optional<Incidents>& recorded,
                                     Clock::time_point now) {
-  std::set<FindingIdentity> present;
-  for (const auto& finding : findings) {
-    present.insert(identityOf(finding));
-    entries_[identityOf(finding)].finding = finding;
-  }
-  Alert::Findings passing;
-  for (auto& [identity, entry] : entries_) {
-    const bool isPresent = present.contains(identity);
-    if (!entry.differsSince) entry.differsSince = now;
-    const bool isSettled =
-        recorded && (!isPresent || recorded->contains(incidentOf(entry.finding)));
-    if (isSettled || now - *entry.differsSince >= delay_) entry.passes = isPresent;
-    if (entry.passes == isPresent) entry.differsSince.reset();
-    if (entry.passes) passing.push_back(entry.finding);
-  }
-  std::erase_if(entries_,
-                [](const auto& each) { return !each.second.passes && !each.second.differsSince; });
-  sortWorstFirst(passing);
-  return passing;
+  for (auto& [identity, entry] : entries_)
+    if (!entry.goneSince) entry.goneSince = now;
+  for (const auto& finding : findings)
+    see(finding, recorded && recorded->contains(incidentOf(finding)), now);
+  std::erase_if(entries_, [&](const auto& each) {
+    const auto& goneSince = each.second.goneSince;
+    return goneSince && (recorded || now - *goneSince >= delay_);
+  });
+  return passing();
 }
 
 Alert::Findings AlertFilter::updateInOutage(const Alert::Findings& findings,
                                             Clock::time_point now) {
-  Alert::Findings assumed;
-  for (const auto& [identity, entry] : entries_)
-    if (entry.passes) assumed.push_back(entry.finding);
   if (!findings.empty()) {
-    assumed.push_back(findings.front());
-    assumed.back().kind = kOutageKind;
+    auto outage = findings.front();
+    outage.kind = kOutageKind;
+    see(outage, false, now);
   }
-  return update(assumed, std::nullopt, now);
+  return passing();
 }
 
 }  // namespace trainfs::manager

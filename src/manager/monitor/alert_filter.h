@@ -14,7 +14,8 @@ class AlertFilter {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // A finding passes once it has lasted for `delay`, and until it has been gone for as long.
+  // A finding ends once it has been gone for `delay`, so a server that keeps crashing has one
+  // finding. It passes from when it is seen `delay` or more after its beginning, until it ends.
   explicit AlertFilter(Clock::duration delay) : delay_(delay) {}
 
   // Returns the findings that pass. `recorded` has the open incidents if another manager has been
@@ -28,8 +29,12 @@ class AlertFilter {
   struct Entry {
     tfs::HealthFinding finding;
     bool passes = false;
-    std::optional<Clock::time_point> differsSince;  // from `passes`
+    Clock::time_point begun;
+    std::optional<Clock::time_point> goneSince;
   };
+
+  void see(const tfs::HealthFinding& finding, bool isRecorded, Clock::time_point now);
+  Alert::Findings passing() const;
 
   const Clock::duration delay_;
   std::map<FindingIdentity, Entry> entries_;

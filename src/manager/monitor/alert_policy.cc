@@ -37,6 +37,10 @@ void AlertPolicy::observe(Alert::Findings findings, bool isStandby,
   noteEnded(findings, now);
   if (!Alert{findings, current_}.changedIncidents().empty()) ++changes_;
   current_ = std::move(findings);
+  if (record && !std::exchange(hasSeenRecord_, true))
+    endsOutage_ = options_.keepsIncidents && !record->contains(kOutageIncident) &&
+                  !byIncident(current_).contains(kOutageIncident);
+  if (!isSilent_) endsOutage_ = false;
   const bool recalls = record && !hasRecalled_;
   if (recalls) {
     recall(*record);
@@ -99,14 +103,17 @@ void AlertPolicy::noteEnded(const Alert::Findings& findings, Clock::time_point n
 }
 
 std::optional<AlertPolicy::Clock::time_point> AlertPolicy::due() const {
-  if (isSilent_) return std::nullopt;
+  if (isSilent_) return endsOutage_ ? std::optional(retryAt_) : std::nullopt;
   if (changes_ != 0) return std::max(retryAt_, restedAt_ - ((kBurst - 1) * options_.interval));
-  if (options_.resendEvery == Clock::duration() || (current_.empty() && ended_.empty()))
+  const bool hasFailed = retryDelay_ != kRetryFirst;
+  if (options_.resendEvery == Clock::duration() ||
+      (current_.empty() && ended_.empty() && !hasFailed))
     return std::nullopt;
   return std::max(retryAt_, resendAt_);
 }
 
 Alert AlertPolicy::next() const {
+  if (isSilent_) return {.unsure = {kOutageIncident}};
   Alert alert{.findings = current_, .previous = told_, .changes = changes_, .unsure = unsure_};
   for (const auto& [identity, ended] : ended_) alert.ended.push_back(ended.first);
   return alert;
@@ -114,6 +121,7 @@ Alert AlertPolicy::next() const {
 
 void AlertPolicy::delivered(const Alert& alert, Clock::time_point now) {
   retryDelay_ = kRetryFirst;
+  endsOutage_ = false;
   restedAt_ = std::max(restedAt_, now) + options_.interval;
   resendAt_ = now + options_.resendEvery;
   // The record was read while this alert was in flight, and may have more for the next one.
@@ -143,6 +151,8 @@ void AlertPolicy::failed(const Alert& alert, Clock::duration retryAfter, Clock::
 
 void AlertPolicy::refused(const Alert& alert, Clock::time_point now) {
   noteUnsure(alert);
+  retryDelay_ = kRetryFirst;
+  endsOutage_ = false;
   changes_ -= std::min(changes_, alert.changes);
   restedAt_ = std::max(restedAt_, now) + options_.interval;
   resendAt_ = now + kResendAfterRefusal;

@@ -66,6 +66,8 @@ class AlertPolicy {
   bool hasAlarm_ = false;     // the receiver may know of an outage from this manager
   bool hasSent_ = false;      // since this manager was last silent
   bool hasRecalled_ = false;  // the record, since another manager could last have changed it
+  bool hasSeenRecord_ = false;
+  bool endsOutage_ = false;  // this standby is to resolve an outage of its previous process
   Clock::time_point restedAt_, retryAt_, resendAt_;
   Clock::duration retryDelay_ = kRetryFirst;
 };

@@ -8,14 +8,19 @@
 
 #include "activity/alert_parameters.h"
 #include "admin/services/config_client.h"
+#include "trainfs/base/exception_words.h"
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/process/metrics.h"
+#include "trainfs/process/server_process.h"
 
 namespace trainfs::manager {
 namespace {
 
 constexpr const char* kUndeliveredKind = "alerts_undelivered";
-constexpr std::chrono::seconds kStoreRetry{30};
+constexpr std::chrono::seconds kStoreRetry{30}, kStoreWait{2};
+// An MDS of an older release decodes 1,024 parameters, of which others can take 913.
+constexpr size_t kRecordsMax = 96;
+static_assert(kRecordsMax <= activity::kAlertParametersMax);
 
 std::string recordPrefixOf(const AlertReceiver& receiver) {
   std::string prefix = std::string(activity::kAlertParameterPrefix) + receiver.label + ".";
@@ -48,6 +53,24 @@ Alert::Findings findingsFor(const AlertReceiver& receiver, Alert::Findings findi
   return findings;
 }
 
+// Removals come first, because they make room. Returns why it has failed.
+std::string writeRecords(const tfs::Mount& mount,
+                         const std::map<std::string, std::optional<uint64_t>>& changes) {
+  const ServerProcess::KjLog kjLog;
+  try {
+    for (const bool isRemoval : {true, false})
+      for (const auto& [name, digest] : changes) {
+        if (digest.has_value() == isRemoval) continue;
+        if (const auto failure = tfs::setParameter(mount, name, digest)) return failure.message;
+      }
+  } catch (const kj::Exception& exception) {
+    return words(exception);
+  } catch (const std::exception& error) {
+    return error.what();
+  }
+  return {};
+}
+
 }  // namespace
 
 AlertSender::AlertSender(const AlertConfig& config, const std::string& fsname,
@@ -76,45 +99,72 @@ void AlertSender::observe(const tfs::Mount& mount, const tfs::HealthReport& repo
   for (auto& failure : failures()) all.push_back(std::move(failure));
   const auto lasting =
       isOutage ? filter_.updateInOutage(all, now) : filter_.update(all, recorded, now);
+  Changes changes;
   for (const auto& channel : channels_) {
     const AlertReceiver& receiver = channel->receiver();
     const auto stored = isOutage ? std::nullopt : std::optional(recordIn(status.config, receiver));
     const auto wanted = channel->observe(
         receiver.isGeneric() ? report.findings : findingsFor(receiver, lasting), isStandby, stored);
-    if (stored && !isStandby) store(mount, receiver, *stored, wanted);
-    channel->release();
+    if (!stored) continue;
+    const std::string prefix = recordPrefixOf(receiver);
+    for (const auto& [incident, digest] : *stored)
+      if (!wanted.contains(incident)) changes[prefix + incident] = std::nullopt;
+    for (const auto& [incident, digest] : wanted)
+      if (const auto old = stored->find(incident); old == stored->end() || old->second != digest)
+        changes[prefix + incident] = digest;
   }
+  if (!isStandby && !changes.empty()) store(mount, status.config, std::move(changes));
+  for (const auto& channel : channels_) channel->release();
 }
 
-// Alerts go out even if this fails.
-void AlertSender::store(const tfs::Mount& mount, const AlertReceiver& receiver,
-                        const AlertRecord& stored, const AlertRecord& wanted) {
-  const auto set = [&](const std::string& incident, std::optional<uint64_t> digest) {
-    if (AlertFilter::Clock::now() < nextStore_) return;
-    const auto failure = tfs::setParameter(mount, recordPrefixOf(receiver) + incident, digest);
-    if (failure) nextStore_ = AlertFilter::Clock::now() + kStoreRetry;
-    if (std::exchange(storeFailure_, failure.message) != failure.message && failure)
+// Alerts go out even if this fails or stalls. A later check stores what is missing.
+void AlertSender::store(const tfs::Mount& mount, const ClusterConfig& config, Changes changes) {
+  if (!isIdle({})) return;
+  if (storing_.valid()) {
+    const std::string failure = storing_.get();
+    if (!failure.empty()) nextStore_ = AlertFilter::Clock::now() + kStoreRetry;
+    if (std::exchange(storeFailure_, failure) != failure && !failure.empty())
       spdlog::warn(
           "cannot record an alert in MDT0000, so the next manager may repeat it or leave it "
           "open: {}",
-          failure.message);
-  };
-  for (const auto& [incident, digest] : stored)
-    if (!wanted.contains(incident)) set(incident, std::nullopt);
-  for (const auto& [incident, digest] : wanted)
-    if (const auto old = stored.find(incident); old == stored.end() || old->second != digest)
-      set(incident, digest);
+          failure);
+  }
+  if (AlertFilter::Clock::now() < nextStore_) return;
+  std::set<std::string> names;
+  for (const auto& parameter : config.parameters)
+    if (activity::isAlertParameter(parameter.name)) names.insert(parameter.name);
+  // Another manager may still have these receivers, so their records go only if room is short.
+  if (names.size() > kRecordsMax / 2)
+    for (const auto& name : names)
+      if (std::ranges::none_of(channels_, [&](const auto& channel) {
+            return name.starts_with(recordPrefixOf(channel->receiver()));
+          }))
+        changes[name] = std::nullopt;
+  size_t count = names.size();
+  std::erase_if(changes, [&](const auto& change) {
+    return change.second && !names.contains(change.first) && ++count > kRecordsMax;
+  });
+  storing_ = std::async(std::launch::async, writeRecords, mount, std::move(changes));
+  storing_.wait_for(kStoreWait);
+}
+
+bool AlertSender::isIdle(std::chrono::milliseconds wait) const {
+  return !storing_.valid() || storing_.wait_for(wait) == std::future_status::ready;
 }
 
 Alert::Findings AlertSender::failures() const {
   Alert::Findings notices;
-  for (const auto& channel : channels_)
-    if (const auto failure = channel->status().failure; !failure.empty())
-      notices.push_back({tfs::Severity::kNotice, kUndeliveredKind, channel->receiver().label,
-                         "the last alert to it has failed: " + failure,
-                         "problems are not announced there",
-                         "check it with trainfs-manager --config=FILE --test-alerts; then restart "
-                         "the manager"});
+  for (const auto& channel : channels_) {
+    auto failure = channel->status().failure;
+    if (failure.empty()) continue;
+    if (channel->receiver().kind == AlertReceiver::Kind::kCommand)
+      failure.resize(std::min(failure.find(':'), failure.size()));
+    notices.push_back({tfs::Severity::kNotice, kUndeliveredKind, channel->receiver().label,
+                       "the last alert to it has failed: " + failure,
+                       "problems are not announced there",
+                       "check it with trainfs-manager --config=FILE --test-alerts; then restart "
+                       "the manager"});
+  }
   return notices;
 }
 

@@ -2,7 +2,10 @@
 // been told. The thread of the checks calls observe() and failures(); fillMetrics() is thread-safe.
 #pragma once
 
+#include <future>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,22 +25,26 @@ class AlertSender {
   AlertSender(const AlertConfig& config, const std::string& fsname, const std::string& manager);
 
   bool hasReceivers() const { return !channels_.empty(); }
-  // It may wait for MDT0000, for a bounded time.
+  // It waits for MDT0000 for at most two seconds.
   void observe(const tfs::Mount& mount, const tfs::HealthReport& report, bool isStandby);
   // A notice for each receiver whose last alert has failed.
   Alert::Findings failures() const;
   void fillMetrics(MetricsPage& page) const;
   // The owner's thread.
   void stop();
+  // After the last observe(). False: the destructor would wait for MDT0000.
+  bool isIdle(std::chrono::milliseconds wait) const;
 
  private:
-  void store(const tfs::Mount& mount, const AlertReceiver& receiver, const AlertRecord& stored,
-             const AlertRecord& wanted);
+  // Parameters by name. One without a value is to be removed.
+  using Changes = std::map<std::string, std::optional<uint64_t>>;
+  void store(const tfs::Mount& mount, const ClusterConfig& config, Changes changes);
 
   std::vector<std::unique_ptr<AlertChannel>> channels_;
   AlertFilter filter_;
   bool hasBeenSender_ = false;  // at the last check that reached MDT0000
   AlertFilter::Clock::time_point nextStore_;
+  std::future<std::string> storing_;  // returns why it has failed
   std::string storeFailure_;
 };
 

@@ -97,9 +97,10 @@ class Monitor::Impl {
   bool finish() {
     alerts_.stop();
     const auto deadline = Clock::now() + kFinishWait;
-    return std::ranges::all_of(loops_, [deadline](const auto& loop) {
+    const bool haveEnded = std::ranges::all_of(loops_, [deadline](const auto& loop) {
       return loop.wait_until(deadline) == std::future_status::ready;
     });
+    return haveEnded && alerts_.isIdle(kFinishWait);
   }
 
  private:

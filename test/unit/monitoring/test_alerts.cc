@@ -126,6 +126,15 @@ TEST_CASE("the next manager continues from the record") {
   CHECK((next.record().empty() && !next.due()));
 }
 
+TEST_CASE("a standby that starts resolves an outage that only it may have seen") {
+  AlertPolicy policy(kPaging);
+  policy.observe({kOstDown[0]}, true, AlertRecord(), kStart);
+  CHECK(eventsOf(policy.next()) == "resolve unavailable.no_leader ");
+  CHECK(sendIfDue(policy, kStart));
+  policy.observe({kOstDown[0]}, true, AlertRecord(), kStart);
+  CHECK(!policy.due());
+}
+
 TEST_CASE("a trigger that may have arrived is resolved") {
   AlertPolicy policy(kPaging);
   policy.observe({}, false, AlertRecord(), kStart);
@@ -154,8 +163,15 @@ TEST_CASE("short changes do not pass the filter, and an outage ends nothing") {
   const auto passing = [&](const Alert::Findings& findings, std::chrono::seconds at) {
     return filter.update(findings, std::nullopt, kStart + at).size();
   };
-  CHECK(passing(kOstDown, 0s) + passing({}, 10s) + passing(kOstDown, 20s) == 0);
-  CHECK(passing(kOstDown, 35s) + passing({}, 40s) + passing(kOstDown, 50s) == 6);
+  CHECK(passing(kOstDown, 0s) == 0);
+  CHECK(passing({}, 1s) == 0);
+  CHECK(passing({}, 16s) == 0);
+  CHECK(passing(kOstDown, 20s) == 0);
+  // A server that keeps crashing.
+  CHECK(passing({}, 25s) == 0);
+  CHECK(passing(kOstDown, 35s) == 2);
+  CHECK(passing({}, 40s) == 2);
+  CHECK(passing(kOstDown, 50s) == 2);
   CHECK(filter.updateInOutage(kNoQuorum, kStart + 60s).size() == 2);
   const auto inOutage = filter.updateInOutage(kNoQuorum, kStart + 600s);
   CHECK((inOutage.size() == 3 && incidentOf(inOutage[0]) == kOutageIncident));
