@@ -49,8 +49,7 @@ check "^degraded key_grace_ends previous generation of the admin key 'admin': .*
 # ---- other callers learn only about their own key ----
 expect "" findings --key "$(make_key watcher --read-only)"
 expect "notice key_expires client key 'unused'" cut -d: -f1 <(findings --key "$cluster/keys/unused.key")
-grep -q "not checked: keys: it needs an admin key" <("$tfs" health --key "$cluster/keys/watcher.key" "$fs" 2>&1) ||
-  fail "health hides a gap"
+grep -q '"check": "keys"' <("$tfs" health --json --key "$cluster/keys/watcher.key" "$fs") || fail "health hides a gap"
 
 # ---- refusals ----
 "$tfs" key rotate daily --grace 1s -o "$WORK/last.key" "$fs" 2>"$WORK/said"

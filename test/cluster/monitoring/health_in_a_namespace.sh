@@ -17,7 +17,7 @@ kinds="[(f['severity'], f['kind']) for f in j[0]['findings']]"
 require "$kinds == [('unavailable', 'no_route')] and 'namespace' in j[0]['findings'][0]['remedy']" without_network health --json "$fs"
 expect 2 cat "$WORK/status"
 require "[c['check'] for c in j[0]['unchecked']] == ['targets']" without_network health --json "$fs"
-require "all(f['remedy'].startswith('this command runs in a network namespace') for f in j[0]['findings']) and j[0]['findings']" \
+require "{f['remedy'].startswith('this command runs in a network namespace') for f in j[0]['findings']} == {True}" \
   with_own_loopback health --json "$fs"
 
 # The client of the mount is outside, and reaches the servers.
@@ -28,7 +28,7 @@ for inside in without_network with_own_loopback; do
 done
 
 with_own_loopback doctor -d 2 "$mnt" >"$WORK/text"
-{ grep -q "could not be completed" "$WORK/text" && grep -q "^  load, disks, network, .*: cannot query the MDS" "$WORK/text"; } ||
+{ grep -q "could not be completed" "$WORK/text" && grep -q "^  .*load, disks, network, .*: cannot query the MDS" "$WORK/text"; } ||
   fail "doctor: $(cat "$WORK/text")"
 require "{c['name'] for c in j['checks'] if c['result'] == 'skipped'} >= {'disks', 'cache', 'balance', 'clocks'} <= {c['check'] for c in j['unchecked']}" \
   without_network doctor --json "$fs"

@@ -1,5 +1,6 @@
 // tfs health: says whether all is well, and otherwise what to do.
 #include <spdlog/fmt/fmt.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -86,8 +87,11 @@ void printReport(const Mount& mount, const HealthReport& report) {
   std::puts(")");
   for (const auto& job : backup::statusIn(status.config))
     std::puts(describeBackupAges(job, std::time(nullptr)).c_str());
+  // A monitoring job without an admin key would get the same lines at every run.
+  const bool namesGaps = isatty(STDERR_FILENO) != 0 || report.survey.isOnlyThroughMount ||
+                         whyNoAdminCheck(mount, report.survey).empty();
   for (const auto& each : report.unchecked)
-    warning(kHealth.name, "not checked: " + each.check + ": " + each.reason);
+    if (namesGaps) warning(kHealth.name, "not checked: " + each.check + ": " + each.reason);
   for (const auto& finding : report.findings)
     std::printf("\n%s: %s\n  cause:  %s\n  effect: %s\n  remedy: %s\n",
                 kSeverityNames[static_cast<int>(finding.severity)],
