@@ -1,5 +1,6 @@
 # A cluster with keys works on two nodes that have only IPv6, with default addresses: three MDSs, OSSs, a mount, a
 # manager, a gateway, and the metrics of each. Wildcard addresses also take IPv4 where there is any.
+# Full only: it starts nine daemons one after another, and waits for a failover
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 if [ -z "${TRAINFS_OWN_NETWORK:-}" ]; then
@@ -49,6 +50,7 @@ serve gateway "${remote[@]}" "$build/src/gateway/trainfs-gateway" --source="$sou
   --trust-users-from=fd00::/64 '--metrics-listen=[fd00::2]:7108'
 
 head -c 1M /dev/urandom >data
+"$tfs" set_param copies-share-nodes=1 ./far
 "$tfs" setstripe -c 1 --copies 2 far/file
 dd if=data of=far/file bs=1M conv=notrunc,fsync status=none
 must fd00::2 "$tfs" osts -v far
@@ -63,7 +65,7 @@ cmp far/copy data
 
 logs manager "serving metrics"
 logs standby "serving metrics"
-for at in '[fd00::1]:'710{0,1,2,4} '[fd00::2]:'710{3,5,7,8} 127.0.0.1:710{0,1,6}; do
+for at in "[fd00::1]:710"{0,1,2,4} "[fd00::2]:710"{3,5,7,8} 127.0.0.1:710{0,1,6}; do
   must "# TYPE trainfs_" get --compressed "http://$at/metrics"
 done
 must exposer_scrapes_total get 'http://[::1]:7100/metrics'

@@ -1,7 +1,7 @@
 """alert_receivers.py DIRECTORY PORT: stands in for Slack and PagerDuty on ::1, by their documentation.
 
 /slack/NAME/...  appends the text of a message to DIRECTORY/NAME, as a line of JSON
-/v2/enqueue      keeps the keys of the open alerts in DIRECTORY/open, and appends that of each new one to DIRECTORY/paged
+/v2/enqueue      keeps the keys of the open alerts in DIRECTORY/open, and appends each new one to DIRECTORY/paged
 /status/N/...    replies with that status and quotes the path; appends the time to DIRECTORY/status-N
 /hang            never replies
 A request that the real service would refuse is appended to DIRECTORY/invalid.

@@ -4,6 +4,7 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all # It starts its own managers, and expects the findings of its own shape.
+# shellcheck source=test/lib/harness/monitoring.sh
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/upgrades.sh"
 . "$ROOT/test/lib/harness/keys.sh"
@@ -13,19 +14,23 @@ export no_proxy='*'
 up_options=(--auth)
 start_cluster 3
 manager=$build/src/manager/trainfs-manager
-own='http://[::1]:9000' alertmanager='http://[::1]:9093' got=$WORK/got
-mkdir "$got"
-touch "$got/chat" "$got/paged" commands
-python3 "$ROOT/test/cluster/monitoring/alert_receivers.py" "$got" 9000 2>receivers.log &
+own='http://[::1]:9000' alertmanager='http://[::1]:9093' inbox=$WORK/inbox
+mkdir "$inbox"
+touch "$inbox/chat" "$inbox/paged" commands
+python3 "$ROOT/test/cluster/monitoring/alert_receivers.py" "$inbox" 9000 2>receivers.log &
 at_exit+=("kill $!")
-until_true 60 test -e "$got/open"
+until_true 60 test -e "$inbox/open"
 
 start_alertmanager() { # RESOLVE_TIMEOUT
   echo "{global: {resolve_timeout: $1}, route: {receiver: none}, receivers: [{name: none}]}" >alertmanager.yml
-  prometheus-alertmanager --config.file=alertmanager.yml --storage.path="$WORK/alertmanager" \
+  # Debian's build reads its templates from /usr/share, also if it is only unpacked.
+  # shellcheck disable=SC2016 # for the inner shell
+  unshare --mount sh -ec 'share=$(realpath "${0%/*}/../share")
+    [ -e /usr/share/prometheus/alertmanager ] || mount --bind "$share" /usr/share
+    exec "$0" "$@"' "$(command -v prometheus-alertmanager)" --config.file=alertmanager.yml --storage.path="$WORK/alertmanager" \
     '--web.listen-address=[::1]:9093' --web.external-url="$alertmanager" --cluster.listen-address= 2>>alertmanager.log &
   alertmanager_pid=$!
-  until_true 60 fetch --fail --output /dev/null "$alertmanager/-/ready" 2>/dev/null
+  until_true 60 fetch --fail --output /dev/null "$alertmanager/-/ready"
 }
 stop_alertmanager() {
   kill "$alertmanager_pid"
@@ -36,10 +41,10 @@ at_exit+=(stop_alertmanager)
 firing() {
   pick "' '.join(sorted(a['labels']['kind'] for a in j if a['labels']['severity'] != 'info'))" fetch "$alertmanager/api/v2/alerts"
 }
-said() { grep -c -- "$1" "$got/chat" || true; }
+said() { grep -c -- "$1" "$inbox/chat" || true; }
 all_have() { # KINDS_IN_ALERTMANAGER INCIDENTS_IN_PAGERDUTY
   expect_soon "$1" firing
-  expect_soon "$2" sh -c "sed 's|trainfs/site/||' '$got/open' | paste -sd' '"
+  expect_soon "$2" sh -c "sed 's|trainfs/site/||' '$inbox/open' | paste -sd' '"
 }
 checked() { pick "j['checked']" fetch "$(url_of "$1" "the web page")/status.json"; }
 has_checked_since() { [ "$(checked "$1")" != "$2" ]; }
@@ -70,14 +75,14 @@ fetch "$(url_of first "the web page")" >page.html
 grep -q 'HTTP status 404' page.html || fail "the page does not show the refusal"
 ps -ww -o args --pid "${managers[first]}" --ppid "${managers[first]}" >processes.txt
 grep -q ^curl processes.txt || fail "no request hangs"
-! grep TOPSECRET first.log metrics.txt page.html processes.txt "$got/chat" || fail "a secret is shown"
+! grep TOPSECRET first.log metrics.txt page.html processes.txt "$inbox/chat" || fail "a secret is shown"
 # shellcheck disable=SC2016 # for awk
-until_true 60 awk 'END { exit NR < 2 }' "$got/status-429"
+until_true 60 awk 'END { exit NR < 2 }' "$inbox/status-429"
 await_checks first
-refusals=$(wc -l <"$got/status-404")
+refusals=$(wc -l <"$inbox/status-404")
 await_checks first
-expect "$refusals" grep -c . "$got/status-404"
-awk 'NR > 1 && $1 - last < 5 { exit 1 } { last = $1 }' "$got/status-429" || fail "Retry-After was not obeyed"
+expect "$refusals" grep -c . "$inbox/status-404"
+awk 'NR > 1 && $1 - last < 5 { exit 1 } { last = $1 }' "$inbox/status-429" || fail "Retry-After was not obeyed"
 
 echo "-- a restart of Alertmanager or of the manager loses nothing and repeats nothing"
 stop_alertmanager
@@ -95,8 +100,8 @@ minicluster kill mds0
 all_have "no_leader ost_down" "degraded.ost_down unavailable.no_leader"
 minicluster start mds0
 all_have ost_down degraded.ost_down
-expect 1 grep -c ost_down "$got/paged"
-expect 1 grep -c no_leader "$got/paged"
+expect 1 grep -c ost_down "$inbox/paged"
+expect 1 grep -c no_leader "$inbox/paged"
 await_checks second
 
 echo "-- a problem that ends during a failover is resolved"
@@ -109,7 +114,7 @@ unset "managers[$active]"
 all_have "" ""
 expect_soon healthy tail -n 1 commands
 expect 1 said 'degraded: trainfs-OST0001'
-until_true 60 grep -q 'site is healthy.*resolved: ost_down' "$got/chat"
+until_true 60 grep -q 'site is healthy.*resolved: ost_down' "$inbox/chat"
 
 echo "-- so is one that ends while no manager runs"
 stop_alertmanager
@@ -119,7 +124,7 @@ all_have ost_down degraded.ost_down
 expect_soon 1 said 'degraded: trainfs-OST0002'
 stop_manager "$standby"
 minicluster start ost2
-: >"$got/chat"
+: >"$inbox/chat"
 start_manager fourth "${good[@]}"
 all_have "" ""
 expect_soon 1 said 'resolved: ost_down'
@@ -134,7 +139,7 @@ test_alerts "${good[@]}" >test.txt
 expect "alertmanager 1: accepted,slack 1: accepted,pagerduty 1: accepted,command: accepted" sh -c "cut -d: -f1,2 test.txt | paste -sd,"
 require "'TrainfsTest' in [a['labels']['alertname'] for a in j]" fetch "$alertmanager/api/v2/alerts"
 expect 1 said 'test alert from the manager &lt;!here&gt;'
-expect 1 grep -c site/test "$got/open"
+expect 1 grep -c site/test "$inbox/open"
 refused 1 "slack 1: refused: HTTP status 404: cannot POST" test_alerts --alert-slack-file=refusing.url
 refused 1 "alertmanager 1: failed: exit status 7" test_alerts '--alert-alertmanager=http://[::1]:9001'
-[ ! -e "$got/invalid" ] || fail "$(cat "$got/invalid")"
+[ ! -e "$inbox/invalid" ] || fail "$(cat "$inbox/invalid")"

@@ -35,9 +35,10 @@ echo short >"$WORK/token"
 refused 2 "16 to 256" "$manager" --source="$(cluster_source)" --web-token-file="$WORK/token"
 refused 1 "port is in use" "$manager" --source="$(cluster_source)" --web-listen=localhost:7170
 printf '0123456789abcdef\r\n' >"$WORK/token"
-start_manager guarded --web-listen=0.0.0.0:7180 --web-token-file="$WORK/token"
+start_manager guarded --web-listen=:7180 --web-token-file="$WORK/token"
 guarded=http://127.0.0.1:7180
 expect 401 status_of $guarded/status.json
+[ ! -e /proc/net/if_inet6 ] || expect 401 status_of 'http://[::1]:7180'
 expect 401 status_of --user any:0123456789abcde $guarded
 expect 200 status_of --user any:0123456789abcdef $guarded
 expect 200 status_of -H 'Authorization: Bearer 0123456789abcdef' -H 'Host: storage.example' $guarded
