@@ -36,6 +36,7 @@ for host in mds oss node; do add_host $host; done
 boot_host mds oss node
 for host in mds oss node; do
   run $host 'ln -sf "$PWD"/prefix/sbin/mount.trainfs /sbin/; cp -r prefix/. /usr/local; cp units/* /etc/systemd/system
+    systemctl enable remote-fs.target
     mkdir -p /etc/trainfs /srv/target /mnt/{trainfs,nfs_style}'
 done
 run mds 'mkfs.trainfs --fsname=trainfs --mdt --mgs --auth --write-behind /srv/target; cp -a /etc/trainfs keys

@@ -41,8 +41,6 @@ rmdir "$mnt/gone"
 outcome removed 107 "removed" sub
 ! "$tfs" check all sub || fail "check all passes a removed directory"
 
-"$tfs" clients evict "$(hostname):$WORK/dying" "$source"
-outcome ready 0 "" dying # It opens a new session.
 pid=$(mount_detail dying client_pid)
 kill -STOP "$pid"
 at_exit+=("kill -CONT $pid")
@@ -58,15 +56,19 @@ outcome refused 107 "revoked" keyed
 outcome refused 107 "revoked" keyed/runs
 ! "$tfs" check all keyed || fail "check all passes a refused mount"
 expect 1 refused_metric
+
+[ "$TRAINFS_FORM" = full ] || exit 0
 mv "$spare" "$key"
 until_true 60 eval "! is_refused"
 outcome ready 0 "" keyed
 expect 0 refused_metric
 
+"$tfs" clients evict "$(hostname):$WORK/keyed" "$source"
+outcome ready 0 "" keyed # It opens a new session.
+
 minicluster kill ost0
 outcome ready 0 "" "$mnt"
 minicluster start ost0
-[ "$TRAINFS_FORM" = full ] || exit 0
 leader=$(await_leader)
 minicluster kill "$leader"
 outcome ready 0 "" "$mnt"
