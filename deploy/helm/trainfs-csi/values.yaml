@@ -56,9 +56,12 @@ node:
     requests: {cpu: 10m, memory: 32Mi}
 
 mounter:
+  # Whether the clients run in a cgroup of the node, so that mounts outlive the mounter's pod. It needs cgroup v2.
+  detachClients: true
   # A directory on each node's NVMe, for volumes with the mount option cache_size.
   cacheDirectory: ""
-  # All clients of a node run here. Set no memory limit: an OOM kill of the container breaks every mount.
+  # Request what the clients of a node use. Limits do not apply to detached clients. With others, set no memory limit:
+  # an OOM kill of the container breaks every mount.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
 

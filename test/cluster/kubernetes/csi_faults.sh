@@ -110,7 +110,7 @@ expect ClientExited condition old
 start_mounter
 succeeds publish "$(id_of fine)" new
 expect text cat "$pods/new/file"
-succeeds publish "$(id_of fine)" old
+refused '^Unavailable: ClientExited' publish "$(id_of fine)" old
 expect ClientExited condition old
 for pod in old new; do succeeds unpublish $pod; done
 expect_soon "" ls "$node/state/clients"

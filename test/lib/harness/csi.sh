@@ -12,6 +12,7 @@ csi_call=$(go tool -n csi-call)
 client=$build/src/fuse_client/trainfs-client
 node=$WORK/node # What the node shares with the driver's pods.
 pods=$node/pods
+mounter_options=()
 declare -A container=() # The unshare process of each role.
 
 # start_driver: for the running cluster, which the configuration calls "main".
@@ -40,7 +41,8 @@ start_container() {
 # shellcheck disable=SC2120 # Tests pass the option.
 start_mounter() {
   rm -f "$node/state/mounter.sock"
-  start_container mounter "${1:---fork}" mounter --state-dir "$node/state" --program-dir "$WORK/program" --cache-dir "$WORK/cache"
+  start_container mounter "${1:---fork}" mounter --state-dir "$node/state" --program-dir "$WORK/program" --cache-dir "$WORK/cache" \
+    "${mounter_options[@]}"
   until_true 60 test -S "$node/state/mounter.sock"
 }
 

@@ -42,6 +42,7 @@ type options struct {
 	nodeID                           string
 	restartClients                   bool
 	programDirectory, cacheDirectory string
+	clientCgroup                     string
 	clientOptions                    volume.ClientOptions
 }
 
@@ -62,6 +63,12 @@ func main() {
 		return
 	case role == "--help" || role == "-h":
 		fmt.Print(usage)
+		return
+	case role == client.DetachRole:
+		if err := client.Detach(os.Args[2:]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
 		return
 	case roles[role] == nil:
 		fmt.Fprint(os.Stderr, usage)
@@ -93,6 +100,8 @@ func parseOptions(role string, arguments []string) (options, error) {
 	if role == "mounter" {
 		flags.StringVar(&parsed.programDirectory, "program-dir", "/var/lib/trainfs-csi", "`directory` for the copy of the client program that is run")
 		flags.StringVar(&parsed.cacheDirectory, "cache-dir", "", "`directory` for the disk caches of volumes that set cache_size")
+		flags.StringVar(&parsed.clientCgroup, "client-cgroup", "",
+			"`directory` of a cgroup v2 to create for the clients, so that they outlive the mounter")
 	} else {
 		flags.StringVar(&parsed.endpoint, "endpoint", "/csi/csi.sock", "the CSI `socket`, with or without unix://")
 		flags.StringVar(&parsed.config, "config", "/etc/trainfs-csi/config.json", "the `file` that lists the file systems")
@@ -110,6 +119,8 @@ func parseOptions(role string, arguments []string) (options, error) {
 		return parsed, fmt.Errorf("unexpected argument %q; see --help", flags.Arg(0))
 	case role == "node" && parsed.nodeID == "":
 		return parsed, errors.New("--node-id is required")
+	case parsed.clientCgroup != "" && !(filepath.IsAbs(parsed.clientCgroup) && filepath.IsAbs(parsed.programDirectory)):
+		return parsed, errors.New("--client-cgroup and --program-dir take absolute paths")
 	case !filepath.IsAbs(parsed.stateDirectory) || strings.ContainsAny(parsed.stateDirectory+parsed.cacheDirectory, `,"`):
 		// Both become part of mount options.
 		return parsed, errors.New("--state-dir and --cache-dir take absolute paths without commas or double quotes")

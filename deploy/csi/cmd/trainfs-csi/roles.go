@@ -82,6 +82,13 @@ func runMounter(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	if o.clientCgroup == "" {
+		slog.Info("the mounts of this node end with this pod")
+	} else if err := server.UseHome(filepath.Join(o.stateDirectory, "home"), o.clientCgroup); err != nil {
+		slog.Warn("the mounts of this node end with this pod", "error", err)
+	} else {
+		slog.Info("the mounts of this node outlive this pod")
+	}
 	defer server.Stop()
 	listener, err := listen(o.mounterSocket())
 	if err != nil {

@@ -47,6 +47,7 @@ func (*Node) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesReques
 	for _, kind := range []csi.NodeServiceCapability_RPC_Type{
 		csi.NodeServiceCapability_RPC_GET_VOLUME_STATS,
 		csi.NodeServiceCapability_RPC_GET_VOLUME_HEALTH,
+		volumeConditionCapability,
 	} {
 		reply.Capabilities = append(reply.Capabilities, &csi.NodeServiceCapability{
 			Type: &csi.NodeServiceCapability_Rpc{Rpc: &csi.NodeServiceCapability_RPC{Type: kind}}})
@@ -126,6 +127,10 @@ func (n *Node) publish(ctx context.Context, wanted publication) error {
 // republish needs no server. It never replaces the mount, not even a dead one: a container that
 // started in between would write to the node's disk without noticing.
 func (n *Node) republish(ctx context.Context, wanted publication, present *mounts.Mount) error {
+	if n.hasExited(ctx, present) {
+		// The kubelet shows this as an event of the pod. With this code, it keeps the volume mounted.
+		return status.Error(codes.Unavailable, clientExited.describe())
+	}
 	shared, found, err := n.Pool.Serving(present)
 	if err != nil || !found {
 		return err

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"strings"
-	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
@@ -17,9 +16,8 @@ import (
 	"trainfs/deploy/csi/internal/volume"
 )
 
-const healthTimeout = 10 * time.Second
-
-// NodeGetVolumeStats reports what df shows in the volume: its quota, if it has one.
+// NodeGetVolumeStats reports what df shows in the volume: its quota, if it has one. A
+// volume that does not work has an abnormal condition instead.
 func (n *Node) NodeGetVolumeStats(ctx context.Context, request *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
 	switch {
 	case request.GetVolumeId() == "":
@@ -33,16 +31,16 @@ func (n *Node) NodeGetVolumeStats(ctx context.Context, request *csi.NodeGetVolum
 	}
 	space, err := n.statfs(ctx, mount)
 	if err != nil {
-		return nil, err
+		return withCondition(&csi.NodeGetVolumeStatsResponse{}, true, problemOf(err).describe()), nil
 	}
 	usage := func(unit csi.VolumeUsage_Unit, scale, total, free, available uint64) *csi.VolumeUsage {
 		scaled := func(count uint64) int64 { return int64(min(count, math.MaxInt64/scale) * scale) }
 		return &csi.VolumeUsage{Unit: unit, Total: scaled(total), Used: scaled(total - min(total, free)), Available: scaled(available)}
 	}
-	return &csi.NodeGetVolumeStatsResponse{Usage: []*csi.VolumeUsage{
+	return withCondition(&csi.NodeGetVolumeStatsResponse{Usage: []*csi.VolumeUsage{
 		usage(csi.VolumeUsage_BYTES, uint64(max(space.Frsize, 1)), space.Blocks, space.Bfree, space.Bavail),
 		usage(csi.VolumeUsage_INODES, 1, space.Files, space.Ffree, space.Ffree),
-	}}, nil
+	}}, false, "the volume works"), nil
 }
 
 // NodeGetVolumeHealth reports whether the volume's client runs and reaches its metadata server.
@@ -54,32 +52,26 @@ func (n *Node) NodeGetVolumeHealth(ctx context.Context, request *csi.NodeGetVolu
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
 	health := &csi.VolumeHealth{VolumeId: request.GetVolumeId()}
 	if _, err := n.statfs(ctx, mount); err != nil {
-		problem := &csi.VolumeHealth_VolumeHealthEntry{Status: csi.VolumeHealthErrorType_INACCESSIBLE}
-		switch status.Code(err) {
-		case codes.Unavailable:
-			problem.Reason, problem.Message = "ClientExited", "the trainfs client of this volume has exited; recreate the pod"
-		case codes.DeadlineExceeded, codes.Aborted:
-			problem.Reason, problem.Message = "NotResponding", "the file system does not respond; check `tfs health`"
-		case codes.PermissionDenied:
-			problem.Reason, problem.Message = "AccessDenied", "the servers refuse the key; it may be revoked or expired"
-		default:
-			problem.Reason, problem.Message = "Error", status.Convert(err).Message()
-		}
-		health.HealthStatuses = append(health.HealthStatuses, problem)
+		found := problemOf(err)
+		health.HealthStatuses = append(health.HealthStatuses, &csi.VolumeHealth_VolumeHealthEntry{
+			Status: csi.VolumeHealthErrorType_INACCESSIBLE, Reason: found.reason, Message: found.message})
 	}
 	return &csi.NodeGetVolumeHealthResponse{VolumeHealth: health}, nil
 }
 
 func (n *Node) statfs(ctx context.Context, mount *mounts.Mount) (unix.Statfs_t, error) {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
 	return exclusively(ctx, &n.queries, mount.Point, func(context.Context) (unix.Statfs_t, error) {
 		var space unix.Statfs_t
 		err := unix.Statfs(mount.Point, &space)
 		for err == unix.EINTR {
 			err = unix.Statfs(mount.Point, &space)
+		}
+		if err == unix.ECONNABORTED {
+			err = unix.ENOTCONN // The client has exited during the call.
 		}
 		return space, os.NewSyscallError("statfs", err)
 	})

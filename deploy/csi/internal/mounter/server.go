@@ -1,6 +1,8 @@
 // Package mounter keeps the clients of a node out of the node plugin's container. All processes of
 // a container die with it, so a client in there would end with every restart of the plugin.
 //
+// Where it can, the mounter also keeps the clients out of its own container; see client.Home.
+//
 // The mounter runs in a pod that Kubernetes does not replace on an upgrade. It therefore does as
 // little as possible, and later plugins must keep working with this protocol, which is HTTP on a
 // Unix socket that only root can reach:
@@ -27,7 +29,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"trainfs/deploy/csi/internal/client"
@@ -51,7 +52,7 @@ type Server struct {
 
 	mutex   sync.Mutex
 	digest  string            // Of the installed program.
-	started map[string]string // The digest of the program that serves each mount point.
+	started map[string]string // The digest of the program that serves each mount point, if known.
 }
 
 // NewServer copies the client program into programDirectory, where a later one can replace it.
@@ -73,7 +74,39 @@ func NewServer(clientProgram, programDirectory, cacheDirectory string, tool tfs.
 	return server, server.install(program)
 }
 
-// Stop unmounts everything.
+// UseHome makes new clients outlive the mounter, and adopts those of earlier mounters. Call it before
+// Handler. If it fails, the clients run in the mounter's container.
+func (s *Server) UseHome(root, cgroup string) (err error) {
+	home := &client.Home{Root: root, Cgroup: cgroup}
+	if s.cacheDirectory != "" {
+		home.Directories = []string{s.cacheDirectory}
+	}
+	defer func() {
+		if err != nil {
+			s.launcher.Home = nil
+			home.RemoveIfEmpty()
+		}
+	}()
+	ctx, cancel := context.WithTimeout(context.Background(), trialTimeout)
+	defer cancel()
+	if err := home.Open(); err != nil {
+		return err
+	}
+	if err := home.Install(ctx, s.launcher.Program, s.launcher.Program); err != nil {
+		return err
+	}
+	if err := home.Try(ctx, s.launcher.Program); err != nil {
+		return err
+	}
+	s.launcher.Home = home
+	mountPoints, err := s.launcher.Adopt()
+	for _, mountPoint := range mountPoints {
+		s.noteStarted(mountPoint, "") // The restart also gives the client this image's libraries.
+	}
+	return err
+}
+
+// Stop unmounts everything that cannot outlive the mounter.
 func (s *Server) Stop() { s.launcher.Stop() }
 
 // Handler serves the protocol.
@@ -154,11 +187,7 @@ func (s *Server) install(program []byte) error {
 	defer s.installing.Unlock()
 	candidate := s.launcher.Program + ".new"
 	defer os.Remove(candidate)
-	// A child that inherited the descriptor would make execve(2) of the file fail with ETXTBSY.
-	syscall.ForkLock.RLock()
-	err := os.WriteFile(candidate, program, 0o700)
-	syscall.ForkLock.RUnlock()
-	if err != nil {
+	if err := client.WriteProgram(candidate, program); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), trialTimeout)
@@ -169,7 +198,12 @@ func (s *Server) install(program []byte) error {
 	version := strings.TrimSpace(string(output))
 	if err != nil {
 		return fmt.Errorf("the client program does not run in the mounter's image (%w: %s); "+
-			"drain the node and delete its mounter pod", err, version)
+			"replace the mounter pod of this node, as docs/operators/kubernetes.md describes", err, version)
+	}
+	if home := s.launcher.Home; home != nil {
+		if err := home.Install(ctx, candidate, s.launcher.Program); err != nil {
+			return err
+		}
 	}
 	if err := os.Rename(candidate, s.launcher.Program); err != nil {
 		return err

@@ -1,7 +1,9 @@
-# The trainfs clients of a node run in this pod, and its mounts end with it. So Kubernetes must never restart it on its
-# own: it has no probes, and an upgrade replaces it only after an administrator has deleted it.
+# This pod starts the trainfs clients of a node. Without mounter.detachClients or cgroup v2, its mounts end with it. So it
+# has no probes, and an upgrade replaces it only after an administrator has deleted it.
 {{- $selector := include "trainfs.selector" (list . "mounter") }}
 {{- $state := include "trainfs.stateDirectory" . }}
+{{- /* With --reuse-values, an earlier release has no such value. */}}
+{{- $detach := dig "detachClients" true .Values.mounter }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -32,6 +34,9 @@ spec:
           args:
             - mounter
             - --state-dir={{ $state }}
+            {{- if $detach }}
+            - --client-cgroup=/node-cgroups/trainfs-clients.{{ .Values.driverName }}
+            {{- end }}
             {{- if .Values.mounter.cacheDirectory }}
             - --cache-dir=/cache
             {{- end }}
@@ -39,12 +44,19 @@ spec:
           securityContext: {privileged: true}
           volumeMounts:
             - {name: state, mountPath: {{ $state | quote }}, mountPropagation: Bidirectional}
+            {{- if $detach }}
+            - {name: cgroups, mountPath: /node-cgroups}
+            {{- end }}
             {{- if .Values.mounter.cacheDirectory }}
             - {name: cache, mountPath: /cache}
             {{- end }}
       volumes:
         - name: state
           hostPath: {path: {{ $state | quote }}, type: DirectoryOrCreate}
+        {{- if $detach }}
+        - name: cgroups
+          hostPath: {path: /sys/fs/cgroup, type: Directory}
+        {{- end }}
         {{- with .Values.mounter.cacheDirectory }}
         - name: cache
           hostPath: {path: {{ . | quote }}, type: DirectoryOrCreate}

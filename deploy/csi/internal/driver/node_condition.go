@@ -1,0 +1,68 @@
+package driver
+
+import (
+	"context"
+	"time"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"trainfs/deploy/csi/internal/client"
+	"trainfs/deploy/csi/internal/mounts"
+)
+
+const (
+	healthTimeout = 10 * time.Second
+	// A call on a mount without a client fails at once.
+	exitTimeout = time.Second
+)
+
+// CSI 1.13 has replaced VolumeCondition with NodeGetVolumeHealth, and reserves its numbers. Kubelets
+// that were built with an earlier version know only VolumeCondition.
+const (
+	volumeConditionCapability csi.NodeServiceCapability_RPC_Type = 4
+
+	volumeConditionField protowire.Number = 2 // Of NodeGetVolumeStatsResponse.
+	abnormalField        protowire.Number = 1 // Of VolumeCondition, as is the next.
+	messageField         protowire.Number = 2
+)
+
+// problem says why a volume does not work.
+type problem struct{ reason, message string }
+
+var clientExited = problem{"ClientExited", "the trainfs client of this volume has exited; recreate the pod"}
+
+func (p problem) describe() string { return p.reason + ": " + p.message }
+
+// problemOf explains an error of Node.statfs.
+func problemOf(err error) problem {
+	switch status.Code(err) {
+	case codes.Unavailable:
+		return clientExited
+	case codes.DeadlineExceeded, codes.Aborted:
+		return problem{"NotResponding", "the file system does not respond; check `tfs health`"}
+	case codes.PermissionDenied:
+		return problem{"AccessDenied", "the servers refuse the key; it may be revoked or expired"}
+	}
+	return problem{"Error", status.Convert(err).Message()}
+}
+
+func withCondition(reply *csi.NodeGetVolumeStatsResponse, abnormal bool, message string) *csi.NodeGetVolumeStatsResponse {
+	condition := protowire.AppendVarint(protowire.AppendTag(nil, abnormalField, protowire.VarintType), protowire.EncodeBool(abnormal))
+	condition = protowire.AppendString(protowire.AppendTag(condition, messageField, protowire.BytesType), message)
+	reply.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, volumeConditionField, protowire.BytesType), condition))
+	return reply
+}
+
+// hasExited is false for a client that only hangs or restarts.
+func (n *Node) hasExited(ctx context.Context, mount *mounts.Mount) bool {
+	ctx, cancel := context.WithTimeout(ctx, exitTimeout)
+	defer cancel()
+	exited, _ := exclusively(ctx, &n.queries, "the client of "+mount.Point, func(context.Context) (bool, error) {
+		return client.Probe(mount.Point) == unix.ENOTCONN, nil
+	})
+	return exited
+}
