@@ -66,10 +66,6 @@ stop_container controller KILL
 thaw
 [ -d "$mnt/kubernetes/trash/big" ] || [ -d "$(data_of big)" ] || fail "the deletion was not interrupted"
 start_plugin controller
-touch "$(data_of v1)/kept"
-chattr +i "$(data_of v1)/kept"
-refused 'chattr' delete "$(id_of v1)"
-chattr -i "$mnt/kubernetes/trash/v1/data/kept"
 for name in big v1; do succeeds delete "$(id_of $name)"; done
 expect "" ls "$mnt/kubernetes/trash"
 expect 19 limited_projects

@@ -16,7 +16,8 @@ run_sanity() { # [--auth]
   echo 'stripeCount: "2"' >"$WORK/parameters.yaml"
   echo '{}' >"$WORK/secrets.yaml"
   if (($# > 0)); then
-    for name in CreateVolume DeleteVolume ControllerExpandVolume ControllerValidateVolumeCapabilities; do
+    for name in CreateVolume DeleteVolume ControllerExpandVolume ControllerValidateVolumeCapabilities \
+      CreateSnapshot DeleteSnapshot ListSnapshots; do
       secret "${name}Secret" "$cluster/keys/admin.key"
     done >"$WORK/secrets.yaml"
     secret NodePublishVolumeSecret "$cluster/keys/client.key" >>"$WORK/secrets.yaml"
@@ -26,7 +27,7 @@ run_sanity() { # [--auth]
     --csi.testvolumeparameters "$WORK/parameters.yaml" --csi.secrets "$WORK/secrets.yaml" | tee "$WORK/report"
   # The suite skips what a driver does not claim to support, so a lost capability would pass unnoticed.
   passed=$(sed -nE 's/^SUCCESS! -- ([0-9]+) Passed.*/\1/p' "$WORK/report")
-  [ "$passed" -ge 37 ] || fail "only $passed specifications ran"
+  [ "$passed" -ge 56 ] || fail "only $passed specifications ran"
   expect "" find "$mnt/kubernetes" -mindepth 2
   expect_soon 0 clients_of_node
 }

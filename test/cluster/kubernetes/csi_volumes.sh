@@ -105,6 +105,7 @@ read -r project _ < <("$tfs" project -d "$(data_of a)")
 mkdir -p "$(data_of a)/kept/.snapshots/inner" # An ordinary directory of that name.
 touch "$(data_of a)/kept/.snapshots/inner/file"
 for path in kept/.snapshots/inner .; do "$tfs" snapshot create --per-file -- "$(data_of a)/$path" -one >/dev/null; done
+chattr +i "$(data_of a)"/{file,kept}
 succeeds delete "$a"
 expect $'foreign\nlink' ls "$volumes"
 expect other ls "$mnt/kubernetes/trash"

@@ -25,7 +25,7 @@ const usage = `Usage: trainfs-csi controller|node|mounter [OPTION]...
 
 The Kubernetes CSI driver of trainfs. The Helm chart runs all three roles, as root.
 
-  controller  creates, expands and deletes volumes
+  controller  creates, expands, clones and deletes volumes, and manages their snapshots
   node        mounts volumes for the pods of one node
   mounter     runs the trainfs clients of one node, so that they outlive the node plugin
 

@@ -3,7 +3,6 @@ package driver
 import (
 	"context"
 	"log/slog"
-	"sync"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -15,9 +14,6 @@ import (
 	"trainfs/deploy/csi/internal/volume"
 )
 
-// callsMax limits the running calls of each file system, so that a hung one cannot use up the threads.
-const callsMax = 256
-
 // Controller is the CSI controller service. It reads the configuration for each call.
 type Controller struct {
 	csi.UnimplementedControllerServer
@@ -26,9 +22,10 @@ type Controller struct {
 	TfsProgram    string
 	Pool          *mounts.Pool
 
-	volumes locks.Set
-	mutex   sync.Mutex
-	calls   map[string]int // By file system.
+	subjects locks.Set // By the ID of a volume or a snapshot.
+	sweeps   locks.Set // By file system.
+	calls    callCounts
+	late     lateFailures
 }
 
 // ControllerGetCapabilities implements csi.ControllerServer.
@@ -37,6 +34,9 @@ func (*Controller) ControllerGetCapabilities(context.Context, *csi.ControllerGet
 	for _, kind := range []csi.ControllerServiceCapability_RPC_Type{
 		csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME,
 		csi.ControllerServiceCapability_RPC_EXPAND_VOLUME,
+		csi.ControllerServiceCapability_RPC_CREATE_DELETE_SNAPSHOT,
+		csi.ControllerServiceCapability_RPC_LIST_SNAPSHOTS,
+		csi.ControllerServiceCapability_RPC_CLONE_VOLUME,
 	} {
 		reply.Capabilities = append(reply.Capabilities, &csi.ControllerServiceCapability{
 			Type: &csi.ControllerServiceCapability_Rpc{Rpc: &csi.ControllerServiceCapability_RPC{Type: kind}}})
@@ -51,8 +51,6 @@ func (c *Controller) CreateVolume(ctx context.Context, request *csi.CreateVolume
 		return nil, missing("name")
 	case len(request.GetVolumeCapabilities()) == 0:
 		return nil, missing("volume capabilities")
-	case request.GetVolumeContentSource() != nil:
-		return nil, status.Error(codes.InvalidArgument, "trainfs has no snapshots or clones; remove dataSource from the claim")
 	case len(request.GetMutableParameters()) != 0:
 		return nil, status.Error(codes.InvalidArgument, "the driver takes no VolumeAttributesClass")
 	}
@@ -68,18 +66,59 @@ func (c *Controller) CreateVolume(ctx context.Context, request *csi.CreateVolume
 		return nil, err
 	}
 	id := volume.NewID(fileSystem.Name, request.GetName())
-	size, err := c.withStore(ctx, id, request.GetSecrets(), true, func(ctx context.Context, volumes *store.Store) (int64, error) {
-		return volumes.Create(ctx, id.Name, parameters, capacityOf(request.GetCapacityRange()))
-	})
-	if status.Code(err) == codes.Internal {
-		// The volume may exist. With this code the provisioner retries even if the claim is deleted,
-		// and then deletes the volume.
-		return nil, status.Error(codes.Unavailable, status.Convert(err).Message())
-	} else if err != nil {
+	source, err := sourceOf(request.GetVolumeContentSource(), id)
+	if err != nil {
 		return nil, err
 	}
+	capacity := capacityOf(request.GetCapacityRange())
+	call := storeCall{fileSystem: id.FileSystem, subject: id.String(), secrets: request.GetSecrets(), createsStore: true}
+	if source != nil {
+		call.longWork = "clone"
+	}
+	size, err := withStore(ctx, c, call, func(ctx context.Context, volumes *store.Store) (int64, error) {
+		if source != nil {
+			return volumes.Clone(ctx, id.Name, *source, parameters, capacity)
+		}
+		return volumes.Create(ctx, id.Name, parameters, capacity)
+	})
+	if err != nil {
+		return nil, creationError(err)
+	}
 	slog.Info("created", "volume", id, "bytes", size, "claim", parameters.Claim)
-	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: id.String(), CapacityBytes: size}}, nil
+	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: id.String(), CapacityBytes: size,
+		ContentSource: request.GetVolumeContentSource()}}, nil
+}
+
+// sourceOf returns nil for an empty volume.
+func sourceOf(given *csi.VolumeContentSource, target volume.ID) (*volume.Source, error) {
+	switch {
+	case given == nil:
+		return nil, nil
+	case given.GetSnapshot().GetSnapshotId() != "":
+		return volume.ParseSource(given.GetSnapshot().GetSnapshotId(), true, target)
+	case given.GetVolume().GetVolumeId() != "":
+		return volume.ParseSource(given.GetVolume().GetVolumeId(), false, target)
+	}
+	return nil, missing("ID in its content source")
+}
+
+// After an unexpected error, the volume or the snapshot may exist. With Unavailable, the sidecar
+// retries even if its object is deleted, and then deletes what it has created.
+func creationError(err error) error {
+	if status.Code(err) == codes.Internal {
+		return status.Error(codes.Unavailable, status.Convert(err).Message())
+	}
+	return err
+}
+
+// A deletion gets NotFound only if the whole store is missing. Success would leave the data behind
+// if the configuration has been changed by mistake.
+func deletionError(err error, fileSystem string) error {
+	if status.Code(err) == codes.NotFound {
+		return status.Errorf(codes.FailedPrecondition, "%s; check source and directory of file system %q",
+			status.Convert(err).Message(), fileSystem)
+	}
+	return err
 }
 
 // DeleteVolume succeeds only when the files are gone. Until then Kubernetes keeps the
@@ -93,15 +132,12 @@ func (c *Controller) DeleteVolume(ctx context.Context, request *csi.DeleteVolume
 		slog.Info("not a provisioned volume; nothing is deleted", "volume", request.GetVolumeId())
 		return &csi.DeleteVolumeResponse{}, nil
 	}
-	_, err := c.withStore(ctx, id, request.GetSecrets(), false, func(ctx context.Context, volumes *store.Store) (int64, error) {
-		return 0, volumes.Delete(ctx, id.Name)
+	call := storeCall{fileSystem: id.FileSystem, subject: id.String(), secrets: request.GetSecrets(), longWork: "delete"}
+	_, err := withStore(ctx, c, call, func(ctx context.Context, volumes *store.Store) (any, error) {
+		return nil, volumes.Delete(ctx, id.Name)
 	})
-	if status.Code(err) == codes.NotFound {
-		// Success would leave the data behind if the configuration has been changed by mistake.
-		return nil, status.Errorf(codes.FailedPrecondition, "%s; check source and directory of file system %q",
-			status.Convert(err).Message(), id.FileSystem)
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, deletionError(err, id.FileSystem)
 	}
 	slog.Info("deleted", "volume", id)
 	return &csi.DeleteVolumeResponse{}, nil
@@ -120,7 +156,8 @@ func (c *Controller) ControllerExpandVolume(ctx context.Context, request *csi.Co
 		return nil, status.Errorf(codes.NotFound, "volume %q was not provisioned by this driver; "+
 			"change the quota of a static volume with tfs setquota", request.GetVolumeId())
 	}
-	size, err := c.withStore(ctx, id, request.GetSecrets(), false, func(ctx context.Context, volumes *store.Store) (int64, error) {
+	call := storeCall{fileSystem: id.FileSystem, subject: id.String(), secrets: request.GetSecrets()}
+	size, err := withStore(ctx, c, call, func(ctx context.Context, volumes *store.Store) (int64, error) {
 		return volumes.Expand(ctx, id.Name, capacity)
 	})
 	if err != nil {
@@ -146,7 +183,7 @@ func (c *Controller) ValidateVolumeCapabilities(ctx context.Context, request *cs
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.withClient(ctx, request.GetVolumeId(), location.FileSystem, request.GetSecrets(),
+	_, err = withClient(ctx, c, request.GetVolumeId(), location.FileSystem, request.GetSecrets(),
 		func(_ context.Context, shared mounts.Shared) (int64, error) {
 			directory, err := shared.Open(location.Path)
 			if err != nil {
@@ -172,67 +209,6 @@ func (c *Controller) fileSystem(name string) (volume.FileSystem, error) {
 		return volume.FileSystem{}, err
 	}
 	return config.Find(name)
-}
-
-// withStore runs work, which returns a size, on the store that has the volume.
-func (c *Controller) withStore(ctx context.Context, id volume.ID, secrets map[string]string, create bool,
-	work func(context.Context, *store.Store) (int64, error)) (int64, error) {
-	fileSystem, err := c.fileSystem(id.FileSystem)
-	if err != nil {
-		return 0, err
-	}
-	return c.withClient(ctx, id.String(), fileSystem, secrets, func(ctx context.Context, shared mounts.Shared) (int64, error) {
-		if key, err := shared.Key(); err != nil {
-			return 0, err
-		} else if key.Role != "" && key.Role != "admin" {
-			return 0, status.Errorf(codes.PermissionDenied,
-				"the controller needs an admin key to set quotas, but its Secret has the %s key %q", key.Role, key.Name)
-		}
-		var size int64
-		err := store.RetryStale(func() error {
-			volumes, err := store.Open(shared, c.TfsProgram, fileSystem.Directory, create)
-			if err != nil {
-				return err
-			}
-			defer volumes.Close()
-			size, err = work(ctx, volumes)
-			return err
-		})
-		return size, err
-	})
-}
-
-// withClient runs work under the lock of the volume, with the file system mounted.
-func (c *Controller) withClient(ctx context.Context, volumeID string, fileSystem volume.FileSystem, secrets map[string]string,
-	work func(context.Context, mounts.Shared) (int64, error)) (int64, error) {
-	key, err := keyFrom(secrets)
-	if err != nil {
-		return 0, err
-	}
-	return exclusively(ctx, &c.volumes, volumeID, func(ctx context.Context) (int64, error) {
-		defer c.countCalls(fileSystem.Name, -1)
-		if c.countCalls(fileSystem.Name, 1) > callsMax {
-			return 0, status.Errorf(codes.Unavailable, "%d calls are already running on file system %q", callsMax, fileSystem.Name)
-		}
-		// The controller reads no file data, and its operations must be durable when they return, so
-		// it does not use the file system's mount options.
-		shared, err := acquire(ctx, c.Pool, fileSystem.Source, []string{"memory_cache=0", "entry_cache=65536"}, key)
-		if err != nil {
-			return 0, err
-		}
-		defer c.Pool.Release(shared)
-		return work(ctx, shared)
-	})
-}
-
-func (c *Controller) countCalls(fileSystem string, change int) int {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	if c.calls == nil {
-		c.calls = map[string]int{}
-	}
-	c.calls[fileSystem] += change
-	return c.calls[fileSystem]
 }
 
 func (c *Controller) checkCapabilities(capabilities []*csi.VolumeCapability) error {

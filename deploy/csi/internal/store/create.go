@@ -36,11 +36,20 @@ func (s *Store) Create(ctx context.Context, name string, parameters volume.Param
 	if err != nil {
 		return 0, err
 	}
+	return s.match(ctx, found, parameters, capacity, "")
+}
+
+// match returns the size of an existing volume, if the request could have created it.
+func (s *Store) match(ctx context.Context, found record, parameters volume.Parameters, capacity volume.Capacity, source string) (int64, error) {
 	if found.Settings != parameters.Settings {
-		return 0, status.Errorf(codes.AlreadyExists, "volume %s exists with other parameters", name)
+		return 0, status.Errorf(codes.AlreadyExists, "volume %s exists with other parameters", found.Name)
 	}
-	if size, err = s.size(ctx, found); err == nil && !capacity.Contains(size) {
-		return 0, status.Errorf(codes.AlreadyExists, "volume %s exists with a size of %d bytes", name, size)
+	if found.Source != source {
+		return 0, status.Errorf(codes.AlreadyExists, "volume %s exists with another data source", found.Name)
+	}
+	size, err := s.size(ctx, found)
+	if err == nil && !capacity.Contains(size) {
+		return 0, status.Errorf(codes.AlreadyExists, "volume %s exists with a size of %d bytes", found.Name, size)
 	}
 	return size, err
 }
@@ -81,7 +90,7 @@ func (s *Store) build(ctx context.Context, entry string, created record, sizeByt
 		return err
 	}
 	// The record precedes the limit, so that purge can always find the limit.
-	if err := s.writeRecord(entry, created); err != nil {
+	if err := s.writeAttribute(entry, recordAttribute, created); err != nil {
 		return err
 	}
 	if err := s.tool.SetLimit(ctx, s.mountPoint, created.Project, sizeBytes); err != nil {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -22,19 +21,17 @@ import (
 const (
 	abandonedAfter  = time.Hour
 	abandonedSuffix = ".abandoned"
-
-	snapshotsName = ".snapshots"
-
-	removersMax      = 16 // For each volume.
-	parallelDepthMax = 16
-	namesPerRead     = 1024
 )
 
 // Delete returns when the files of the volume are gone, which can take hours. After an interruption,
-// another call continues the work.
+// another call continues the work. The snapshots that CreateSnapshot has made stay.
 func (s *Store) Delete(ctx context.Context, name string) error {
-	trash := path.Join(trashDirectory, name)
-	if err := s.purge(ctx, trash, name); err != nil {
+	unlock, err := s.lock(exclusive(volumeSubject(name)))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := s.emptyTrash(ctx, name); err != nil {
 		return err
 	}
 	if _, err := s.find(name); status.Code(err) == codes.NotFound {
@@ -45,13 +42,31 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 	if err := s.prepare(true); err != nil {
 		return err
 	}
-	if err := s.root.Rename(path.Join(volume.VolumesDirectory, name), trash); ignoreMissing(err) != nil {
+	entry := path.Join(volume.VolumesDirectory, name)
+	if err := s.root.Rename(entry, path.Join(trashDirectory, name)); errors.Is(err, syscall.EPERM) {
+		// Pods cannot reach this directory, so an administrator wants to keep the volume.
+		return status.Errorf(codes.FailedPrecondition, "%q is protected; to delete the volume, run chattr -ia on it",
+			path.Join(s.directory, entry))
+	} else if ignoreMissing(err) != nil {
 		return err
 	}
-	return s.purge(ctx, trash, name)
+	return s.emptyTrash(ctx, name)
 }
 
-// purge removes an entry of staging/ or trash/, if it exists. Without a record, it removes only
+func (s *Store) emptyTrash(ctx context.Context, name string) error {
+	entry := path.Join(trashDirectory, name)
+	// The schedules go first. They would keep adding snapshots, and would later fail for ever.
+	if _, err := s.readRecord(entry, name); err == nil {
+		if err := s.tool.Unschedule(ctx, s.mountPoint, path.Join(s.directory, entry)); err != nil {
+			return err
+		}
+	} else if ignoreMissing(err) != nil && !errors.Is(err, errNoRecord) {
+		return err
+	}
+	return s.purge(ctx, entry, name)
+}
+
+// purge removes a volume that is not in volumes/, if it exists. Without a record, it removes only
 // empty directories, which is all that an interrupted creation has until it writes the record.
 func (s *Store) purge(ctx context.Context, entry, name string) error {
 	data := path.Join(entry, volume.DataDirectory)
@@ -72,96 +87,56 @@ func (s *Store) purge(ctx context.Context, entry, name string) error {
 	} else if ignoreMissing(err) != nil {
 		return err
 	}
-	emptyInParallel(s.root, data, make(chan struct{}, removersMax), 0)
-	err = s.root.RemoveAll(data)
-	if errors.Is(err, syscall.ENOTEMPTY) {
-		if err = s.deleteSnapshots(ctx, s.root, data); err == nil {
-			err = s.root.RemoveAll(data)
-		}
+	top, err := s.open(entry)
+	if err != nil {
+		return ignoreMissing(err)
 	}
-	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("in %s: %w; if the file is immutable or append-only, clear that with chattr", s.directory, err)
-	} else if err != nil {
+	defer top.Close()
+	if err := removeEntries(ctx, s.tool, top, func(name string) (bool, error) { return name == treesName, nil }); err != nil {
+		return fmt.Errorf("cannot empty %q: %w", path.Join(s.directory, entry), err)
+	}
+	if err := s.root.Remove(entry); !errors.Is(err, syscall.ENOTEMPTY) {
+		return ignoreMissing(err)
+	}
+	return s.retire(ctx, entry, top, found)
+}
+
+// retire removes a volume that has only snapshots left, or moves it to retired/ if Kubernetes knows
+// any of them. A snapshot cannot leave its directory.
+func (s *Store) retire(ctx context.Context, entry string, top *os.File, found record) error {
+	unlock, err := s.lock(exclusive(treesSubject(found.Name)))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	isNeeded := false
+	if trees, err := openAt(top, treesName, os.O_RDONLY|syscall.O_DIRECTORY); err == nil {
+		defer trees.Close()
+		err := removeEntries(ctx, s.tool, trees, func(tree string) (bool, error) {
+			isKept, err := s.isRecorded(tree)
+			isNeeded = isNeeded || isKept
+			return isKept, err
+		})
+		if err != nil {
+			return fmt.Errorf("cannot delete the snapshots of %q: %w", path.Join(s.directory, entry), err)
+		}
+	} else if ignoreMissing(err) != nil && !isNoDirectory(err) {
+		return err
+	}
+	if isNeeded {
+		if err := s.prepareEach(true, retiredDirectory); err != nil {
+			return err
+		}
+		return s.root.Rename(entry, retiredEntry(found.Name, found.Project))
+	}
+	if err := ignoreMissing(unlink(top, treesName)); err != nil {
 		return err
 	}
 	return ignoreMissing(s.root.Remove(entry))
 }
 
-// deleteSnapshots deletes the snapshots of a directory and of those below it. Listings do not show
-// snapshots, so RemoveAll leaves the directories that have some.
-func (s *Store) deleteSnapshots(ctx context.Context, parent *os.Root, name string) error {
-	root, err := parent.OpenRoot(name)
-	if err != nil {
-		return ignoreMissing(err)
-	}
-	defer root.Close()
-	directory, err := root.Open(".")
-	if err != nil {
-		return ignoreMissing(err)
-	}
-	defer directory.Close()
-	entries, err := directory.ReadDir(-1)
-	if err != nil {
-		return ignoreMissing(err)
-	}
-	isOrdinary := false
-	for _, each := range entries {
-		isOrdinary = isOrdinary || each.Name() == snapshotsName
-		if !each.IsDir() {
-			continue
-		}
-		if err := s.deleteSnapshots(ctx, root, each.Name()); err != nil {
-			return err
-		}
-	}
-	if _, err := root.Lstat(snapshotsName); err != nil || isOrdinary {
-		return ignoreMissing(err)
-	}
-	if err := s.tool.DeleteSnapshots(ctx, directory); err != nil {
-		return err
-	}
-	// An interrupted command can leave it behind without snapshots.
-	return root.RemoveAll(snapshotsName)
-}
-
-// emptyInParallel removes most of what a directory contains, and leaves the rest and all errors to
-// RemoveAll. Each unlink waits for the MDS's log, and the kernel allows one at a time in a directory,
-// so a large volume is deleted faster if several directories are worked on at once.
-func emptyInParallel(parent *os.Root, name string, removers chan struct{}, depth int) {
-	if info, err := parent.Lstat(name); err != nil || !info.IsDir() || depth == parallelDepthMax {
-		return
-	}
-	root, err := parent.OpenRoot(name)
-	if err != nil {
-		return
-	}
-	defer root.Close()
-	directory, err := root.Open(".")
-	if err != nil {
-		return
-	}
-	defer directory.Close()
-	var group sync.WaitGroup
-	defer group.Wait()
-	for err == nil {
-		var names []string
-		names, err = directory.Readdirnames(namesPerRead)
-		for _, child := range names {
-			if !errors.Is(root.Remove(child), syscall.ENOTEMPTY) {
-				continue
-			}
-			remove := func() {
-				emptyInParallel(root, child, removers, depth+1)
-				_ = root.Remove(child)
-			}
-			select {
-			case removers <- struct{}{}:
-				group.Go(func() { remove(); <-removers })
-			default:
-				remove()
-			}
-		}
-	}
+func retiredEntry(name string, project uint32) string {
+	return path.Join(retiredDirectory, fmt.Sprintf("%s.%d", name, project))
 }
 
 // removeIfEmpty removes a directory. Both it and entry must not be symbolic links.

@@ -1,14 +1,22 @@
-// Package store creates, expands and deletes the volumes of one file system.
+// Package store manages the volumes and the volume snapshots of one file system.
 //
 // All state is in the file system, below the configured directory:
 //
-//	staging/NAME.RANDOM/  a volume that is being created
-//	volumes/NAME/         a volume; an extended attribute holds its record
-//	volumes/NAME/data/    what pods see; it has the project and the layout
-//	trash/NAME/           a volume that is being deleted
+//	staging/NAME.RANDOM/        an empty volume that is being created
+//	volumes/NAME/               a volume; an extended attribute holds its record
+//	volumes/NAME/data/          what pods see; it has the project and the layout
+//	volumes/NAME/.snapshots/    the files of its snapshots, each in csi-SNAPSHOT.RANDOM/data/
+//	trash/NAME/                 a volume that is being deleted
+//	retired/NAME.PROJECT/       a deleted volume of which only .snapshots is left
+//	snapshots/SNAPSHOT/         an empty directory with the record of a snapshot
+//	work/volume.NAME.RANDOM/    a volume that is being cloned
+//	work/snapshot.NAME.RANDOM/  the record of a snapshot that is being created or deleted
+//	trainfs-csi.lock            see locks.go
 //
-// A volume enters and leaves volumes/ by one rename. So any number of controllers can work at once,
-// and any of them can be killed at any time.
+// A volume or a snapshot appears and disappears by one rename. So any number of controllers can work
+// at once, and any of them can be killed at any time.
+//
+// A driver without snapshots removes only data/ and what is in staging/, so it destroys no snapshot.
 package store
 
 import (
@@ -33,8 +41,11 @@ import (
 )
 
 const (
-	stagingDirectory = "staging"
-	trashDirectory   = "trash"
+	stagingDirectory   = "staging"
+	trashDirectory     = "trash"
+	retiredDirectory   = "retired"
+	snapshotsDirectory = "snapshots"
+	workDirectory      = "work"
 	// Only root can set a trusted attribute, and no pod's volume contains the directory that has it.
 	recordAttribute = "trusted.trainfs-csi.volume"
 	recordBytesMax  = 4096
@@ -52,6 +63,17 @@ type record struct {
 	Project  uint32          `json:"project"`
 	Settings volume.Settings `json:"settings"`
 	Claim    string          `json:"claim,omitempty"` // For administrators.
+	// Source is the ID of the snapshot or the volume that this one is a clone of.
+	Source string `json:"source,omitempty"`
+	// Inherited has the settings of a clone, whose Settings are only those of its request.
+	Inherited *volume.Settings `json:"inherited,omitempty"`
+}
+
+func (r record) effectiveSettings() volume.Settings {
+	if r.Inherited != nil {
+		return *r.Inherited
+	}
+	return r.Settings
 }
 
 var errNoRecord = errors.New("it has no record of the driver")
@@ -121,7 +143,11 @@ func openDirectory(shared mounts.Shared, directory string, create bool) (*os.Fil
 
 // prepare makes sure that only root can rearrange the directories in which the driver deletes.
 func (s *Store) prepare(create bool) error {
-	for _, name := range []string{".", volume.VolumesDirectory, stagingDirectory, trashDirectory} {
+	return s.prepareEach(create, ".", volume.VolumesDirectory, stagingDirectory, trashDirectory)
+}
+
+func (s *Store) prepareEach(create bool, names ...string) error {
+	for _, name := range names {
 		info, err := s.root.Lstat(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			if !create {
@@ -190,42 +216,47 @@ func (s *Store) foreign(entry string) error {
 
 // readRecord returns errNoRecord for anything but a directory that was created under that name.
 func (s *Store) readRecord(entry, name string) (record, error) {
-	if info, err := s.root.Lstat(entry); err != nil {
-		return record{}, err
-	} else if !info.IsDir() {
-		return record{}, errNoRecord
-	}
-	directory, err := s.root.Open(entry)
-	if err != nil {
-		return record{}, err
-	}
-	defer directory.Close()
-	text := make([]byte, recordBytesMax)
-	length, err := unix.Fgetxattr(int(directory.Fd()), recordAttribute, text)
-	if err == unix.ENODATA {
-		return record{}, errNoRecord
-	} else if err != nil {
-		return record{}, &fs.PathError{Op: "getxattr", Path: entry, Err: err}
-	}
 	var found record
-	if json.Unmarshal(text[:length], &found) != nil || found.Name != name || found.Project < projectFirst {
+	if err := s.readAttribute(entry, recordAttribute, &found); err != nil {
+		return record{}, err
+	}
+	if found.Name != name || found.Project < projectFirst {
 		return record{}, errNoRecord
 	}
 	return found, nil
 }
 
-func (s *Store) writeRecord(entry string, written record) error {
-	text, err := json.Marshal(written)
+func (s *Store) readAttribute(entry, attribute string, value any) error {
+	directory, err := s.open(entry)
+	if isNoDirectory(err) {
+		return errNoRecord
+	} else if err != nil {
+		return err
+	}
+	defer directory.Close()
+	text := make([]byte, recordBytesMax)
+	length, err := unix.Fgetxattr(int(directory.Fd()), attribute, text)
+	if err != nil && err != unix.ENODATA {
+		return &fs.PathError{Op: "getxattr", Path: entry, Err: err}
+	}
+	if err != nil || json.Unmarshal(text[:length], value) != nil {
+		return errNoRecord
+	}
+	return nil
+}
+
+func (s *Store) writeAttribute(entry, attribute string, value any) error {
+	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
 	if len(text) > recordBytesMax {
-		return status.Error(codes.InvalidArgument, "the name of the claim is too long")
+		return status.Error(codes.InvalidArgument, "the name of the claim or the snapshot is too long")
 	}
-	directory, err := s.root.Open(entry)
+	directory, err := s.open(entry)
 	if err != nil {
 		return err
 	}
 	defer directory.Close()
-	return os.NewSyscallError("setxattr", unix.Fsetxattr(int(directory.Fd()), recordAttribute, text, 0))
+	return os.NewSyscallError("setxattr", unix.Fsetxattr(int(directory.Fd()), attribute, text, 0))
 }

@@ -22,6 +22,8 @@ import (
 const (
 	timeout     = 2 * time.Minute
 	usageStatus = 4 // The command line is invalid. Other exit statuses are error numbers.
+	// A message becomes part of a Kubernetes event.
+	messageBytesMax = 1024
 	// inherited names the directory that a command gets as its first extra descriptor. Unlike a
 	// path, it cannot be redirected after the driver has checked it.
 	inherited = "/proc/self/fd/3/."
@@ -92,6 +94,12 @@ func (t Tool) SetProject(ctx context.Context, directory *os.File, project uint32
 	return err
 }
 
+// EndInheritance lets entries of any project into a directory, which keeps its own project.
+func (t Tool) EndInheritance(ctx context.Context, directory *os.File) error {
+	_, err := t.run(ctx, directory, "project", "-d", "-C", "-k", inherited)
+	return err
+}
+
 // SetLayout sets the default layout of a directory. An empty layout leaves the inherited one.
 func (t Tool) SetLayout(ctx context.Context, directory *os.File, layout volume.Layout) error {
 	if layout == (volume.Layout{}) {
@@ -114,26 +122,6 @@ func (t Tool) SetLayout(ctx context.Context, directory *os.File, layout volume.L
 	return err
 }
 
-// DeleteSnapshots deletes all snapshots of a directory. After a timeout, another call continues the work.
-func (t Tool) DeleteSnapshots(ctx context.Context, directory *os.File) error {
-	output, err := t.run(ctx, directory, "snapshot", "list", "--json", inherited)
-	if err != nil {
-		return err
-	}
-	var snapshots []struct {
-		Name string `json:"name"`
-	}
-	if err := json.Unmarshal(output, &snapshots); err != nil {
-		return status.Errorf(codes.Internal, "cannot parse the output of tfs snapshot: %v", err)
-	}
-	for _, each := range snapshots {
-		if _, err := t.run(ctx, directory, "snapshot", "delete", "--", inherited, each.Name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // RestartClient hands a mount to the program that is now at its client's path.
 func (t Tool) RestartClient(ctx context.Context, mountPoint string) error {
 	_, err := t.run(ctx, nil, "client", "restart", mountPoint)
@@ -154,15 +142,21 @@ func (t Tool) query(ctx context.Context, result any, arguments ...string) error 
 func (t Tool) run(ctx context.Context, directory *os.File, arguments ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if directory == nil {
+		return t.execute(ctx, nil, arguments...)
+	}
+	return t.execute(ctx, []*os.File{directory}, arguments...)
+}
+
+// execute has no time limit of its own.
+func (t Tool) execute(ctx context.Context, directories []*os.File, arguments ...string) ([]byte, error) {
 	name := arguments[0]
 	if t.KeyFile != "" {
 		arguments = append([]string{"--key", t.KeyFile}, arguments...)
 	}
 	command := exec.CommandContext(ctx, t.Program, arguments...)
 	command.Env = Environment()
-	if directory != nil {
-		command.ExtraFiles = []*os.File{directory}
-	}
+	command.ExtraFiles = directories
 	output, err := command.Output()
 	var exit *exec.ExitError
 	switch {
@@ -172,9 +166,24 @@ func (t Tool) run(ctx context.Context, directory *os.File, arguments ...string) 
 		return nil, status.Errorf(codes.DeadlineExceeded, "tfs %s did not finish in time; check `tfs health`", name)
 	case errors.As(err, &exit) && exit.Exited():
 		message := strings.ReplaceAll(string(bytes.TrimSpace(exit.Stderr)), inherited, "the volume")
-		return nil, status.Error(codeOf(exit.ExitCode()), message)
+		return nil, exitError{exit.ExitCode(), strings.ToValidUTF8(message[:min(len(message), messageBytesMax)], "?")}
 	}
 	return nil, status.Errorf(codes.Internal, "cannot run tfs %s: %v", name, err)
+}
+
+type exitError struct {
+	exitStatus int
+	message    string
+}
+
+func (e exitError) Error() string              { return e.message }
+func (e exitError) GRPCStatus() *status.Status { return status.New(codeOf(e.exitStatus), e.message) }
+
+// errnoOf returns 0 unless a command has exited with an error.
+func errnoOf(err error) syscall.Errno {
+	var exit exitError
+	errors.As(err, &exit)
+	return syscall.Errno(exit.exitStatus)
 }
 
 func codeOf(exitStatus int) codes.Code {

@@ -43,15 +43,19 @@ func NewID(fileSystem, requestName string) ID {
 
 // ParseID returns false for any text that NewID cannot have produced, such as the handle of a
 // static volume.
-func ParseID(text string) (ID, bool) {
-	rest, hasPrefix := strings.CutPrefix(text, idPrefix)
+func ParseID(text string) (ID, bool) { return parseID(idPrefix, text) }
+
+func parseID(prefix, text string) (ID, bool) {
+	rest, hasPrefix := strings.CutPrefix(text, prefix)
 	fileSystem, name, _ := strings.Cut(rest, ":")
-	if !hasPrefix || !fileSystemName.MatchString(fileSystem) ||
-		!(plainName.MatchString(name) || hashedName.MatchString(name)) {
+	if !hasPrefix || !fileSystemName.MatchString(fileSystem) || !IsName(name) {
 		return ID{}, false
 	}
 	return ID{FileSystem: fileSystem, Name: name}, true
 }
+
+// IsName reports whether the text can be the Name of an ID.
+func IsName(text string) bool { return plainName.MatchString(text) || hashedName.MatchString(text) }
 
 func (id ID) String() string { return idPrefix + id.FileSystem + ":" + id.Name }
 

@@ -50,6 +50,10 @@ type Parameters struct {
 	Settings   Settings
 	// Claim is NAMESPACE/NAME of the PersistentVolumeClaim, if the provisioner passed it.
 	Claim string
+	// PerFile lets the clone of a volume succeed although the volume keeps changing.
+	PerFile bool
+
+	hasMode, hasUID, hasGID bool
 }
 
 // ParseParameters rejects unknown keys and bad values.
@@ -93,16 +97,22 @@ func (p *Parameters) set(key, value string) error {
 	case "mode":
 		mode, err := strconv.ParseUint(strings.TrimPrefix(value, "0o"), 8, 12)
 		p.Settings.Mode, good = uint32(mode), err == nil
+		p.hasMode = true
 		expected = "octal permissions, such as 0770"
 	case "uid":
 		p.Settings.UID, good = parseNumber(value, 0, ownerMax)
+		p.hasUID = true
 		expected = "a numeric user ID"
 	case "gid":
 		p.Settings.GID, good = parseNumber(value, 0, ownerMax)
+		p.hasGID = true
 		expected = "a numeric group ID"
+	case "cloneConsistency":
+		p.PerFile, good = parseConsistency(value)
+		expected = consistencies
 	default:
 		return invalid("unknown StorageClass parameter %q; the parameters are "+
-			"fileSystem, stripeCount, stripeSize, copies, pool, mode, uid and gid", key)
+			"fileSystem, stripeCount, stripeSize, copies, pool, mode, uid, gid and cloneConsistency", key)
 	}
 	if !good {
 		return invalid("StorageClass parameter %s is %q; it must be %s", key, value, expected)

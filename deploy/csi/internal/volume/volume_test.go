@@ -28,7 +28,8 @@ func TestParameters(t *testing.T) {
 		"mode": "0770", "uid": "010", "gid": "4294967294",
 		"csi.storage.k8s.io/pvc/name": "data", "csi.storage.k8s.io/pvc/namespace": "vision",
 	})
-	want := Parameters{"main", Settings{Layout{-1, 1 << 20, 2, "fast"}, 0o770, 10, math.MaxUint32 - 1}, "vision/data"}
+	want := Parameters{FileSystem: "main", Settings: Settings{Layout{-1, 1 << 20, 2, "fast"}, 0o770, 10, math.MaxUint32 - 1},
+		Claim: "vision/data", hasMode: true, hasUID: true, hasGID: true}
 	if err != nil || got != want {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
@@ -46,6 +47,8 @@ func TestParameters(t *testing.T) {
 		"mode":        {"", "888", "17777", "rwx"},
 		"uid":         {"-1", "4294967295", "alice"},
 		"stripecount": {"1"},
+
+		"cloneConsistency": {"", "true"},
 	} {
 		for _, value := range values {
 			_, err := ParseParameters(map[string]string{key: value})
@@ -120,7 +123,7 @@ func TestMountOptions(t *testing.T) {
 }
 
 func FuzzID(f *testing.F) {
-	for _, seed := range []string{"pvc-1", "", "..", "a/b", "trainfs1:main:a", "trainfs1:main:../a", "a\n", strings.Repeat("a", 200)} {
+	for _, seed := range []string{"pvc-1", "", "..", "a/b", "trainfs1:main:a", "trainfs1:main:../a", "trainfs-snap1:main:a", "a\n", strings.Repeat("a", 200)} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -130,6 +133,14 @@ func FuzzID(f *testing.F) {
 		}
 		if id, good := ParseID(text); good && (id.String() != text || id.Name == "" || strings.ContainsAny(id.Name, "/.\x00\n")) {
 			t.Errorf("%q was accepted as %+v", text, id)
+		}
+		snapshot := NewSnapshotID(made.FileSystem, text)
+		if back, good := ParseSnapshotID(snapshot.String()); !good || back != snapshot || len(snapshot.String()) > 128 {
+			t.Errorf("%q does not survive a round trip", snapshot)
+		}
+		_, isVolume := ParseID(text)
+		if id, good := ParseSnapshotID(text); good && (isVolume || id.String() != text || strings.ContainsAny(id.Name, "/.\x00\n")) {
+			t.Errorf("%q was accepted as the snapshot %+v", text, id)
 		}
 	})
 }
@@ -148,7 +159,7 @@ func FuzzLocate(f *testing.F) {
 }
 
 func FuzzParameters(f *testing.F) {
-	for _, key := range []string{"stripeCount", "stripeSize", "copies", "pool", "mode", "uid"} {
+	for _, key := range []string{"stripeCount", "stripeSize", "copies", "pool", "mode", "uid", "consistency"} {
 		f.Add(key, "2")
 		f.Add(key, "64Ki")
 	}
@@ -160,6 +171,9 @@ func FuzzParameters(f *testing.F) {
 			layout.StripeBytes < 0 || layout.StripeBytes > 4<<30 || layout.StripeBytes%65536 != 0 ||
 			strings.ContainsAny(layout.Pool, " /=\x00\n") || settings.Mode > 0o7777 || settings.UID < 0 || settings.GID < 0) {
 			t.Errorf("%s=%q was accepted as %+v", key, value, got)
+		}
+		if _, err := ParseSnapshotParameters(map[string]string{key: value}); err == nil && key != "consistency" && !isFromKubernetes(key) {
+			t.Errorf("%s=%q was accepted for a snapshot", key, value)
 		}
 	})
 }
