@@ -1,4 +1,4 @@
-# Values for the chart, for a file system with keys. Without keys, leave out the two Secrets.
+# Values for the chart, for a file system with keys. Without keys, leave out the Secrets.
 # Add --set image.repository=IMAGE.
 fileSystems:
   main:
@@ -8,3 +8,7 @@ storageClasses:
   trainfs:
     adminSecret: trainfs-admin
     clientSecret: trainfs-client
+# This has an effect only if the cluster has the VolumeSnapshot API. Without keys, write "trainfs: {}".
+snapshotClasses:
+  trainfs:
+    adminSecret: trainfs-admin

@@ -25,6 +25,14 @@ fileSystems: {}
 #     default: false
 storageClasses: {}
 
+# VolumeSnapshotClasses to create, by name, if the cluster has that API.
+#   trainfs:
+#     parameters: {consistency: instant}   # or perFile
+#     adminSecret: trainfs-admin           # in the release's namespace; leave it out for a file system without keys
+#     deletionPolicy: Delete
+#     default: false
+snapshotClasses: {}
+
 # PersistentVolumes contain this name, so do not change it later.
 driverName: csi.trainfs
 kubeletDirectory: /var/lib/kubelet
@@ -33,6 +41,8 @@ followKeyRotation: true
 
 controller:
   replicas: 2
+  # Whether to run the snapshotter: true, false, or auto for whenever Helm finds the VolumeSnapshot API.
+  snapshots: auto
   # A file system without keys accepts only source ports below 1024, which the NAT of a pod network may change.
   hostNetwork: true
   # Whether the controller may read the Secrets of all namespaces, and not only those of its own.
@@ -68,6 +78,7 @@ mounter:
 sidecars:
   provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
   resizer: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
+  snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.3.0
   registrar: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
   resources:
     requests: {cpu: 10m, memory: 32Mi}

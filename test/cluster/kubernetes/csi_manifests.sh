@@ -38,12 +38,39 @@ END
 helm lint --strict "$chart" "${values[@]}"
 render "${values[@]}" >plain.yaml
 render "${values[@]}" -f all.yaml >tuned.yaml
-for version in 1.25 1.37; do validate $version plain.yaml tuned.yaml "$examples"/{claim,dataset,storageclass}.yaml; done
+for version in 1.25 1.37; do validate $version plain.yaml tuned.yaml "$examples"/{claim,clone,dataset,restore,storageclass}.yaml; done
 sed s/hostPID/hostPid/ plain.yaml >misspelled.yaml
 refused hostPid validate 1.37 misspelled.yaml
 for line in 'stripeSize: "4194304"' 'uid: "100000000"' 'mode: "0770"' 'pool: "on"' 'path: "/data/kubelet/pods"'; do
   grep -qF "$line" tuned.yaml || fail "the manifests lack $line"
 done
+
+echo "snapshots are on where the cluster has their API"
+api=(--api-versions snapshot.storage.k8s.io/v1)
+has_snapshots() { grep -Eq 'csi-snapshotter|snapshot\.storage' "$1"; }
+! has_snapshots plain.yaml || fail "the chart needs the snapshot API"
+render "${values[@]}" "${api[@]}" --set controller.snapshots=false >off.yaml
+cmp plain.yaml off.yaml
+render "${values[@]}" "${api[@]}" >snapshots.yaml
+render "${values[@]}" --set controller.snapshots=true | cmp snapshots.yaml -
+for line in 'name: snapshotter' 'kind: VolumeSnapshotClass' volumesnapshotcontents/status 'snapshotter-list-secret-name: trainfs-admin'; do
+  grep -qF "$line" snapshots.yaml || fail "the manifests lack $line"
+done
+render "${values[@]}" "${api[@]}" --set snapshotClasses=null >built-in.yaml # The validator does not know the snapshot API.
+for version in 1.25 1.37; do validate $version built-in.yaml; done
+render "${values[@]}" "${api[@]}" --set-json 'snapshotClasses.bare={}' >bare.yaml
+grep -q 'name: "bare"' bare.yaml || fail "a class without settings is missing"
+refused consistency render "${values[@]}" --set snapshotClasses.trainfs.parameters.consistency=any
+
+echo "with --reuse-values, the defaults are those of the released chart"
+cp -r "$chart" upgraded
+if git -C "$ROOT" show 7139e2c:deploy/helm/trainfs-csi/values.yaml >upgraded/values.yaml; then
+  chart=upgraded render --set image.repository=a,fileSystems.main.source=mds1:/trainfs "${api[@]}" >upgraded.yaml
+  validate 1.37 upgraded.yaml
+  expect "$(grep csi-snapshotter: snapshots.yaml)" grep csi-snapshotter: upgraded.yaml
+else
+  skip_part "this checkout does not have the released chart"
+fi
 
 refused 'set image.repository' render -f "$examples/values.yaml"
 refused 'set fileSystems' render --set image.repository=a

@@ -62,6 +62,18 @@ spec:
           {{- include "trainfs.sidecar" . | nindent 10 }}
           volumeMounts:
             - {name: socket, mountPath: /csi}
+        {{- if include "trainfs.hasSnapshots" . }}
+        - name: snapshotter
+          image: {{ include "trainfs.snapshotterImage" . | quote }}
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election
+            - --extra-create-metadata
+            - --timeout=60s
+          {{- include "trainfs.sidecar" . | nindent 10 }}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        {{- end }}
       volumes:
         - {name: socket, emptyDir: {}}
         - {name: state, emptyDir: {medium: Memory}}
