@@ -42,8 +42,9 @@ echo after >&3
 exec 3>&-
 expect $'before\nafter' cat "$(data_of a)/written"
 
-echo "the next mounter gets the client's log, and upgrades the client"
-start_mounter
+echo "the next mounter gets the client's log and program, and upgrades the client"
+client=/bin/true start_mounter
+cmp "$client" "$WORK/program/trainfs-client"
 until_true 60 grep -q 'was ended by SIGKILL; starting a new one' "$log"
 start_plugin node
 until_true 60 grep -q 'handed the mount to the new client program' "$log"

@@ -21,6 +21,8 @@ const (
 	replyBytesMax  = 64 << 10
 	upgradeTimeout = 5 * time.Minute
 	upgradePeriod  = time.Minute
+	// The mounter often starts a moment after the node plugin.
+	firstRetryDelay = 2 * time.Second
 )
 
 // Remote is the node plugin's side of the protocol. It is safe for concurrent use.
@@ -44,20 +46,22 @@ func (r *Remote) Start(ctx context.Context, request client.Request) error {
 }
 
 // KeepProgram gives the mounter this image's client program, until the context ends. It checks
-// periodically, because a mounter that restarts goes back to the program of its own image. With
+// periodically, because a mounter that restarts can go back to the program of its own image. With
 // restart, running mounts change to the program too; otherwise only new mounts use it.
 func (r *Remote) KeepProgram(ctx context.Context, file string, restart bool) {
 	var digest string
-	for {
+	for retryDelay := firstRetryDelay; ; {
+		delay := upgradePeriod
 		if program, err := r.upgrade(ctx, file, digest, restart); err != nil {
-			slog.Warn("cannot upgrade the clients of this node; retrying in a minute", "error", err)
+			delay, retryDelay = retryDelay, min(2*retryDelay, upgradePeriod)
+			slog.Warn("cannot upgrade the clients of this node", "retryIn", delay, "error", err)
 		} else {
-			digest = program
+			digest, retryDelay = program, firstRetryDelay
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(upgradePeriod):
+		case <-time.After(delay):
 		}
 	}
 }

@@ -87,11 +87,18 @@ func (s *Server) UseHome(root, cgroup string) (err error) {
 			home.RemoveIfEmpty()
 		}
 	}()
-	ctx, cancel := context.WithTimeout(context.Background(), trialTimeout)
-	defer cancel()
 	if err := home.Open(); err != nil {
 		return err
 	}
+	// The node plugin may have installed a later program than this image's, and a client that crashes
+	// must not go back.
+	if program, err := os.ReadFile(filepath.Join(root, s.launcher.Program)); err == nil && digestOf(program) != s.installedDigest() {
+		if err := s.install(program); err != nil {
+			slog.Warn("using the client program of this image, and not that of the previous mounter", "error", err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), trialTimeout)
+	defer cancel()
 	if err := home.Install(ctx, s.launcher.Program, s.launcher.Program); err != nil {
 		return err
 	}

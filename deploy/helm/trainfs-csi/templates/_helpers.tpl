@@ -1,6 +1,9 @@
 {{- define "trainfs.image" -}}
 {{- $repository := required "set image.repository to where you pushed the image; see docs/operators/kubernetes.md" .Values.image.repository -}}
-image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- $tag := .Values.image.tag | default .Chart.AppVersion -}}
+{{- /* With --set, a tag of digits is an integer. In a file it is a float, which may have been 1.0. */ -}}
+{{- if kindIs "float64" $tag }}{{ fail "put image.tag in quotes" }}{{ end -}}
+image: {{ printf "%s:%v" $repository $tag | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
