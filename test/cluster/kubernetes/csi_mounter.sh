@@ -59,6 +59,7 @@ kill -KILL "$(mount_detail "$pods/one" supervisor_pid)"
 expect_soon ClientExited condition one
 flags=cache_size=16M succeeds publish "$a" two
 flags=cache_size=16M refused '^Unavailable: ClientExited.*recreate the pod' publish "$a" one
+flags=cache_size=16M succeeds publish "$a" one # Otherwise the kubelet's backoff would delay the volume's new pods.
 expect $'before\nafter' cat "$pods/two/written"
 
 echo "a mounter without clients leaves nothing on the node"

@@ -34,6 +34,7 @@ type Node struct {
 	targets locks.Set
 	// queries is apart from targets, so that a hung statfs does not prevent the unmount.
 	queries locks.Set
+	reports exitReports
 }
 
 // NodeGetInfo implements csi.NodeServer.
@@ -57,6 +58,7 @@ func (*Node) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesReques
 
 // publication is a checked NodePublishVolumeRequest.
 type publication struct {
+	volumeID string
 	target   string
 	location volume.Location
 	options  volume.MountOptions
@@ -93,7 +95,7 @@ func (n *Node) NodePublishVolume(ctx context.Context, request *csi.NodePublishVo
 }
 
 func (n *Node) parsePublication(request *csi.NodePublishVolumeRequest) (publication, error) {
-	wanted := publication{target: filepath.Clean(request.GetTargetPath())}
+	wanted := publication{volumeID: request.GetVolumeId(), target: filepath.Clean(request.GetTargetPath())}
 	config, err := volume.LoadConfig(n.ConfigFile, n.ClientOptions)
 	if err != nil {
 		return wanted, err
@@ -127,7 +129,7 @@ func (n *Node) publish(ctx context.Context, wanted publication) error {
 // republish needs no server. It never replaces the mount, not even a dead one: a container that
 // started in between would write to the node's disk without noticing.
 func (n *Node) republish(ctx context.Context, wanted publication, present *mounts.Mount) error {
-	if n.hasExited(ctx, present) {
+	if n.hasExited(ctx, present) && n.reports.isDue(wanted.volumeID, wanted.target, time.Now()) {
 		// The kubelet shows this as an event of the pod. With this code, it keeps the volume mounted.
 		return status.Error(codes.Unavailable, clientExited.describe())
 	}

@@ -2,6 +2,8 @@ package driver
 
 import (
 	"context"
+	"maps"
+	"sync"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -18,6 +20,10 @@ const (
 	healthTimeout = 10 * time.Second
 	// A call on a mount without a client fails at once.
 	exitTimeout = time.Second
+	// Events expire after an hour by default.
+	targetReportPeriod = 5 * time.Minute
+	// The kubelet repeats a failed call after half a second, and a success resets its backoff.
+	volumeReportPeriod = 3 * time.Second
 )
 
 // CSI 1.13 has replaced VolumeCondition with NodeGetVolumeHealth, and reserves its numbers. Kubelets
@@ -55,6 +61,31 @@ func withCondition(reply *csi.NodeGetVolumeStatsResponse, abnormal bool, message
 	condition = protowire.AppendString(protowire.AppendTag(condition, messageField, protowire.BytesType), message)
 	reply.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, volumeConditionField, protowire.BytesType), condition))
 	return reply
+}
+
+// exitReports limits how often NodePublishVolume fails for a dead mount. The kubelet has one backoff
+// for all pods of a volume, so failures in a row would keep new pods from getting a working mount.
+// It is safe for concurrent use, and stores only the reports of the last period.
+type exitReports struct {
+	mutex            sync.Mutex
+	volumes, targets map[string]time.Time // When the next report is due.
+}
+
+// isDue also records the report.
+func (r *exitReports) isDue(volumeID, target string, now time.Time) bool {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if now.Before(r.volumes[volumeID]) || now.Before(r.targets[target]) {
+		return false
+	}
+	if r.volumes == nil {
+		r.volumes, r.targets = map[string]time.Time{}, map[string]time.Time{}
+	}
+	isPast := func(_ string, due time.Time) bool { return due.Before(now) }
+	maps.DeleteFunc(r.volumes, isPast)
+	maps.DeleteFunc(r.targets, isPast)
+	r.volumes[volumeID], r.targets[target] = now.Add(volumeReportPeriod), now.Add(targetReportPeriod)
+	return true
 }
 
 // hasExited is false for a client that only hangs or restarts.
