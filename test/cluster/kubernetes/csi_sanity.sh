@@ -22,12 +22,14 @@ run_sanity() { # [--auth]
     done >"$WORK/secrets.yaml"
     secret NodePublishVolumeSecret "$cluster/keys/client.key" >>"$WORK/secrets.yaml"
   fi
-  "$sanity" --ginkgo.no-color --ginkgo.seed "$seed" --csi.endpoint "unix://$WORK/node.sock" \
-    --csi.controllerendpoint "unix://$WORK/controller.sock" --csi.mountdir "$pods/target" --csi.stagingdir "$pods/staging" \
+  # The specifications of ListSnapshots take half of the time.
+  "$sanity" --ginkgo.skip "$(by_form ListSnapshots '^$')" --ginkgo.no-color --ginkgo.seed "$seed" \
+    --csi.endpoint "unix://$WORK/node.sock" --csi.controllerendpoint "unix://$WORK/controller.sock" \
+    --csi.mountdir "$pods/target" --csi.stagingdir "$pods/staging" \
     --csi.testvolumeparameters "$WORK/parameters.yaml" --csi.secrets "$WORK/secrets.yaml" | tee "$WORK/report"
   # The suite skips what a driver does not claim to support, so a lost capability would pass unnoticed.
   passed=$(sed -nE 's/^SUCCESS! -- ([0-9]+) Passed.*/\1/p' "$WORK/report")
-  [ "$passed" -ge 56 ] || fail "only $passed specifications ran"
+  [ "$passed" -ge "$(by_form 50 56)" ] || fail "only $passed specifications ran"
   expect "" find "$mnt/kubernetes" -mindepth 2
   expect_soon 0 clients_of_node
 }
