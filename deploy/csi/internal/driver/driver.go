@@ -32,14 +32,23 @@ func NewServer(name, version string) *grpc.Server {
 func logFailure(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	reply, err := handler(ctx, request)
 	if err != nil {
-		var volumeID string
-		if named, has := request.(interface{ GetVolumeId() string }); has {
-			volumeID = named.GetVolumeId()
-		}
-		slog.Warn(path.Base(info.FullMethod)+" failed", "volume", volumeID, "code", status.Code(err),
+		kind, subject := subjectOf(request)
+		slog.Warn(path.Base(info.FullMethod)+" failed", kind, subject, "code", status.Code(err),
 			"error", status.Convert(err).Message())
 	}
 	return reply, err
+}
+
+func subjectOf(request any) (kind, subject string) {
+	switch named := request.(type) {
+	case interface{ GetVolumeId() string }:
+		return "volume", named.GetVolumeId()
+	case interface{ GetSnapshotId() string }:
+		return "snapshot", named.GetSnapshotId()
+	case interface{ GetName() string }:
+		return "name", named.GetName()
+	}
+	return "volume", ""
 }
 
 type identity struct {
