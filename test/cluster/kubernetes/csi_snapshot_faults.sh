@@ -109,7 +109,7 @@ kill_controller
 succeeds restore one c 8
 is_whole c
 times_out_at before-create snapshot a two
-freeze mdt1
+freeze ost # The snapshot waits until the files that were just written are durable.
 open_gate
 until_true 60 compgen -G "$store/volumes/a/.snapshots/.unfinished-*"
 stop_container controller KILL
