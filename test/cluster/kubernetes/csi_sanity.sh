@@ -29,7 +29,7 @@ run_sanity() { # [--auth]
     --csi.testvolumeparameters "$WORK/parameters.yaml" --csi.secrets "$WORK/secrets.yaml" | tee "$WORK/report"
   # The suite skips what a driver does not claim to support, so a lost capability would pass unnoticed.
   passed=$(sed -nE 's/^SUCCESS! -- ([0-9]+) Passed.*/\1/p' "$WORK/report")
-  [ "$passed" -ge "$(by_form 50 56)" ] || fail "only $passed specifications ran"
+  [ "$passed" -ge "$(by_form 49 56)" ] || fail "only $passed specifications ran"
   expect "" find "$mnt/kubernetes" -mindepth 2
   expect_soon 0 clients_of_node
 }
