@@ -39,5 +39,6 @@ tool (
 	github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity
 	honnef.co/go/tools/cmd/staticcheck
 	trainfs/deploy/csi/cmd/csi-call
+	trainfs/deploy/csi/cmd/test-registrar
 	trainfs/deploy/csi/cmd/trainfs-csi
 )

@@ -228,6 +228,8 @@ class Runner:
         self.run_at_once(lint, 1)
         for commit in sorted({test.release for test in others if test.release and (self.args.full or test.full_only)}):
             self.provide(f"release-{commit}", "tools/dev/build_release", commit)
+        for program in sorted({test.needs for test in others if test.needs}):
+            self.provide(program.rpartition("/")[2], program)
         self.run_at_once([test for test in others if not test.alone], self.args.jobs)
         self.run_at_once([test for test in others if test.alone], 1)
         self.run_at_once(fuzzers, FUZZERS_AT_ONCE)

@@ -9,6 +9,7 @@ The comment at the top of a test script may have these lines:
     # Kernel 6.12: WHY  the script runs only on that kernel, under emulation
     # Sanitized: WHY    the full run also runs the script on daemons that are built with sanitizers
     # Release: COMMIT   its full form needs the programs of that release, which the runner builds first
+    # Needs: PROGRAM    the runner first runs that program of the checkout, without a time limit
 """
 
 import dataclasses
@@ -47,6 +48,7 @@ class Test:
     for_old_kernel: bool = False  # The script has the line "Old kernel".
     only_kernel: str = ""  # The version in the script's line "Kernel".
     release: str = ""  # The commit in the script's line "Release".
+    needs: str = ""  # The program in the script's line "Needs".
     kernel: str = ""  # The version that it runs on under emulation.
 
     @property
@@ -124,6 +126,7 @@ def _script(root: Path, kind: str, path: Path) -> list[Test]:
     duration = re.search(r"^# Duration: (\d+) s", header, re.MULTILINE)
     kernel = re.search(r"^# Kernel ([\d.]+): \S", header, re.MULTILINE)
     release = re.search(r"^# Release: (\w+)", header, re.MULTILINE)
+    needs = re.search(r"^# Needs: (\S+)$", header, re.MULTILINE)
     plain = Test(
         kind,
         path.stem,
@@ -134,6 +137,7 @@ def _script(root: Path, kind: str, path: Path) -> list[Test]:
         for_old_kernel=bool(re.search(r"^# Old kernel: \S", header, re.MULTILINE)),
         only_kernel=kernel[1] if kernel else "",
         release=release[1] if release else "",
+        needs=needs[1] if needs else "",
     )
     if not re.search(r"^# Sanitized: \S", header, re.MULTILINE):
         return [plain]
