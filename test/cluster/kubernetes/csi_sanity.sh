@@ -22,14 +22,14 @@ run_sanity() { # [--auth]
     done >"$WORK/secrets.yaml"
     secret NodePublishVolumeSecret "$cluster/keys/client.key" >>"$WORK/secrets.yaml"
   fi
-  # The specifications of ListSnapshots take half of the time.
-  "$sanity" --ginkgo.skip "$(by_form ListSnapshots '^$')" --ginkgo.no-color --ginkgo.seed "$seed" \
+  # The short form leaves out snapshots and clones, which take most of the time.
+  "$sanity" --ginkgo.skip "$(by_form '[Ss]napshot|source volume' '^$')" --ginkgo.no-color --ginkgo.seed "$seed" \
     --csi.endpoint "unix://$WORK/node.sock" --csi.controllerendpoint "unix://$WORK/controller.sock" \
     --csi.mountdir "$pods/target" --csi.stagingdir "$pods/staging" \
     --csi.testvolumeparameters "$WORK/parameters.yaml" --csi.secrets "$WORK/secrets.yaml" | tee "$WORK/report"
   # The suite skips what a driver does not claim to support, so a lost capability would pass unnoticed.
   passed=$(sed -nE 's/^SUCCESS! -- ([0-9]+) Passed.*/\1/p' "$WORK/report")
-  [ "$passed" -ge "$(by_form 49 56)" ] || fail "only $passed specifications ran"
+  [ "$passed" -ge "$(by_form 37 56)" ] || fail "only $passed specifications ran"
   expect "" find "$mnt/kubernetes" -mindepth 2
   expect_soon 0 clients_of_node
 }

@@ -1,6 +1,6 @@
 # CSI snapshots and clones, with keys: contents, quotas, owners and layouts, protection from pods, writers, and their
 # independence of the source.
-# Full only: csi_sanity.sh makes the same calls in the fast run.
+# Full only: it makes many volumes, and waits for quotas and for a writer.
 # shellcheck source=test/lib/containers/csi_snapshots.sh
 . "$ROOT/test/lib/containers/csi_snapshots.sh"
 up_options=(--auth --mdts 2 --racks 2 --write-behind)
