@@ -56,6 +56,9 @@ render "${values[@]}" --set controller.snapshots=true | cmp snapshots.yaml -
 for line in 'name: snapshotter' 'kind: VolumeSnapshotClass' volumesnapshotcontents/status 'snapshotter-list-secret-name: trainfs-admin'; do
   grep -qF "$line" snapshots.yaml || fail "the manifests lack $line"
 done
+for line in 'volumeSnapshotClassName: trainfs' 'deletion-secret-name: trainfs-admin' 'deletion-secret-namespace: trainfs'; do
+  grep -qF "$line" "$examples/import.yaml" || fail "an imported snapshot gets no key without $line"
+done
 render "${values[@]}" "${api[@]}" --set snapshotClasses=null >built-in.yaml # The validator does not know the snapshot API.
 for version in 1.25 1.37; do validate $version built-in.yaml; done
 render "${values[@]}" "${api[@]}" --set-json 'snapshotClasses.bare={}' >bare.yaml

@@ -19,6 +19,9 @@ gate() { while [ -e "$gates/\$1-\$command" ]; do touch "$gates/reached"; sleep 0
 gate before
 [ ! -e "$gates/fail-\$command" ] || { echo "no space, as the test wants" >&2; exit 28; }
 echo "\$command" >>"$WORK/commands"
+[ ! -e "$gates/busy-\$command" ] || { echo "log keeps changing" >&2; exit 16; }
+[ ! -e "$gates/broken-\$command" ] || { echo "I/O error, as the test wants" >&2; exit 5; }
+[ ! -e "$gates/full-once-\$command" ] || { rm "$gates/full-once-\$command"; exit 28; }
 "$tfs" "\$@" || exit
 gate after
 END
@@ -98,6 +101,43 @@ refused '^ResourceExhausted.*as the test wants' snapshot a failing
 expect "" ls "$store/work"
 succeeds snapshot a failing
 succeeds delete_snapshot failing
+
+echo "retries leave a busy volume alone, and an unexpected error that leaves nothing is final"
+: >"$WORK/commands"
+touch "$gates"/busy-{create,clone}
+for pattern in 'keeps changing' 'keeps changing.*next attempt'; do
+  refused "^FailedPrecondition.*$pattern" snapshot a busy
+  refused "^FailedPrecondition.*$pattern" clone a busy 8
+done
+expect "1 1" echo "$(runs_of create)" "$(runs_of clone)"
+open_gate
+via=controller2 succeeds snapshot a busy
+succeeds snapshot a busy
+succeeds clone a busy 8 '"cloneConsistency": "perFile"'
+touch "$gates"/broken-{create,clone}
+refused '^FailedPrecondition.*I/O error' snapshot a broken
+refused '^FailedPrecondition.*I/O error' restore busy broken 8
+open_gate
+expect "" ls "$store/work"
+
+echo "neither a flag on .snapshots nor a full MDT prevents a deletion"
+chattr +i "$store/volumes/a/.snapshots"
+succeeds delete_snapshot busy
+for make in mkdir touch; do
+  succeeds create flagged 8
+  $make "$store/volumes/flagged/.snapshots"
+  chattr +i "$store/volumes/flagged/.snapshots"
+  succeeds delete "$(id_of flagged)"
+done
+"$tfs" snapshot create "$(data_of busy)" inner >/dev/null
+touch "$gates/fail-setquota" # As on a full MDT.
+refused '^ResourceExhausted.*MDT is too full' delete "$(id_of busy)"
+expect "" ls -A "$store/trash/busy/data"
+[ ! -e "$store/trash/busy/data/.snapshots" ] || fail "the snapshots in the volume still take space"
+mv "$gates"/{fail,full-once}-setquota
+succeeds delete "$(id_of busy)"
+expect "" ls "$store/trash"
+expect_soon 2 projects
 
 echo "a controller is killed between the steps, and in the middle of tfs"
 times_out_at after-create snapshot a one

@@ -25,6 +25,7 @@ type Controller struct {
 	subjects locks.Set // By the ID of a volume or a snapshot.
 	sweeps   locks.Set // By file system.
 	calls    callCounts
+	copies   copyLimits
 	late     lateFailures
 }
 
@@ -77,7 +78,7 @@ func (c *Controller) CreateVolume(ctx context.Context, request *csi.CreateVolume
 	}
 	size, err := withStore(ctx, c, call, func(ctx context.Context, volumes *store.Store) (int64, error) {
 		if source != nil {
-			return volumes.Clone(ctx, id.Name, *source, parameters, capacity)
+			return volumes.Clone(ctx, id.Name, *source, parameters, capacity, c.copies.gate(call, parameters.PerFile))
 		}
 		return volumes.Create(ctx, id.Name, parameters, capacity)
 	})

@@ -38,7 +38,7 @@ func (c *Controller) CreateSnapshot(ctx context.Context, request *csi.CreateSnap
 	id := volume.NewSnapshotID(source.FileSystem, request.GetName())
 	call := storeCall{fileSystem: id.FileSystem, subject: id.String(), secrets: request.GetSecrets(), longWork: "snapshot"}
 	created, err := withStore(ctx, c, call, func(ctx context.Context, volumes *store.Store) (store.Snapshot, error) {
-		return volumes.CreateSnapshot(ctx, id.Name, source.Name, parameters)
+		return volumes.CreateSnapshot(ctx, id.Name, source.Name, parameters, c.copies.gate(call, parameters.PerFile))
 	})
 	if err != nil {
 		return nil, creationError(err)

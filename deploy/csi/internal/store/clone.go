@@ -33,14 +33,14 @@ type origin struct {
 
 // Clone creates a volume with the files of the source, and returns its size. It can take hours. If
 // the volume exists, it must match the request.
-func (s *Store) Clone(ctx context.Context, name string, source volume.Source, parameters volume.Parameters, capacity volume.Capacity) (int64, error) {
+func (s *Store) Clone(ctx context.Context, name string, source volume.Source, parameters volume.Parameters, capacity volume.Capacity, gate Gate) (int64, error) {
 	if _, err := capacity.Choose(); err != nil {
 		return 0, err
 	}
 	// A retry must not wait for the source, which may be in deletion by now.
 	found, err := s.find(name)
 	if status.Code(err) == codes.NotFound {
-		if err = s.cloneIfMissing(ctx, name, source, parameters, capacity); err == nil {
+		if err = gate(func() error { return s.cloneIfMissing(ctx, name, source, parameters, capacity) }); err == nil {
 			found, err = s.find(name)
 		}
 	}
@@ -85,9 +85,9 @@ func (s *Store) cloneIfMissing(ctx context.Context, name string, source volume.S
 		err = s.publishClone(ctx, entry, created, from.settings, size)
 	}
 	if err != nil {
-		s.failAttempt(ctx, entry)
+		return s.failAttempt(ctx, entry, path.Join(volume.VolumesDirectory, name), err)
 	}
-	return err
+	return nil
 }
 
 // fill gives the entry its record, and the data in a new project.

@@ -3,6 +3,7 @@ package store
 import (
 	"os"
 	"sync"
+	"syscall"
 	"testing"
 
 	"trainfs/deploy/csi/internal/tfs"
@@ -79,5 +80,21 @@ func TestStoresThatDrawTheSameProjectsGetDifferentOnes(t *testing.T) {
 	quota, err := tool.Quota(t.Context(), mountPoint, projectFirst)
 	if err != nil || quota != (tfs.Quota{Bytes: tfs.Usage{HardLimit: 5 << 20}}) {
 		t.Errorf("the administrator's project has changed: %+v, %v", quota, err)
+	}
+}
+
+func TestLockingNeedsNoFreeSpace(t *testing.T) {
+	if os.Getenv("TRAINFS_TEST_MOUNT") == "" {
+		t.Skip("csi_unit.sh runs this test, as root")
+	}
+	full := t.TempDir()
+	check(t, syscall.Mount("full", full, "tmpfs", 0, "nr_inodes=1"))
+	defer func() { check(t, syscall.Unmount(full, syscall.MNT_DETACH)) }()
+	root, err := os.OpenRoot(full)
+	check(t, err)
+	defer root.Close()
+	check(t, (&Store{root: root}).Delete(t.Context(), "a"))
+	if _, err := root.Lstat(lockFile); err == nil {
+		t.Error("the file system was not full")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"trainfs/deploy/csi/internal/tfs"
 	"trainfs/deploy/csi/internal/volume"
 )
 
@@ -81,7 +82,7 @@ func (s *Store) purge(ctx context.Context, entry, name string) error {
 	}
 	// The limit goes first: once the last inode is gone, the project may be another volume's.
 	if _, err := s.root.Lstat(data); err == nil {
-		if err := s.tool.SetLimit(ctx, s.mountPoint, found.Project, 0); err != nil {
+		if err := s.removeLimit(ctx, data, found.Project); err != nil {
 			return err
 		}
 	} else if ignoreMissing(err) != nil {
@@ -101,6 +102,27 @@ func (s *Store) purge(ctx context.Context, entry, name string) error {
 	return s.retire(ctx, entry, top, found)
 }
 
+// A full MDT refuses to change a limit, but accepts removals. The directory data keeps the project in use.
+func (s *Store) removeLimit(ctx context.Context, data string, project uint32) error {
+	err := s.tool.SetLimit(ctx, s.mountPoint, project, 0)
+	if !tfs.IsNoSpace(err) {
+		return err
+	}
+	directory, err := s.open(data)
+	if err == nil {
+		defer directory.Close()
+		err = removeContents(ctx, s.tool, directory)
+	}
+	if ignoreAbsent(err) != nil {
+		return fmt.Errorf("cannot empty %q: %w", path.Join(s.directory, data), err)
+	}
+	if err = s.tool.SetLimit(ctx, s.mountPoint, project, 0); tfs.IsNoSpace(err) {
+		return status.Errorf(codes.ResourceExhausted, "the files of the volume are gone, but an MDT is too full to remove "+
+			"its quota; free more space there: %v", err)
+	}
+	return err
+}
+
 // retire removes a volume that has only snapshots left, or moves it to retired/ if Kubernetes knows
 // any of them. A snapshot cannot leave its directory.
 func (s *Store) retire(ctx context.Context, entry string, top *os.File, found record) error {
@@ -112,6 +134,9 @@ func (s *Store) retire(ctx context.Context, entry string, top *os.File, found re
 	isNeeded := false
 	if trees, err := openAt(top, treesName, os.O_RDONLY|syscall.O_DIRECTORY); err == nil {
 		defer trees.Close()
+		if _, err := unprotect(trees); err != nil {
+			return err
+		}
 		err := removeEntries(ctx, s.tool, trees, func(tree string) (bool, error) {
 			isKept, err := s.isRecorded(tree)
 			isNeeded = isNeeded || isKept
@@ -120,7 +145,11 @@ func (s *Store) retire(ctx context.Context, entry string, top *os.File, found re
 		if err != nil {
 			return fmt.Errorf("cannot delete the snapshots of %q: %w", path.Join(s.directory, entry), err)
 		}
-	} else if ignoreMissing(err) != nil && !isNoDirectory(err) {
+	} else if isNoDirectory(err) {
+		if err := newRemover(ctx, s.tool, top).remove(top, treesName, 0); err != nil {
+			return err
+		}
+	} else if ignoreMissing(err) != nil {
 		return err
 	}
 	if isNeeded {

@@ -53,7 +53,10 @@ func (s *Store) tryLock(subject string) (unlock func(), err error) {
 
 func (s *Store) lockWith(command int, ranges ...unix.Flock_t) (func(), error) {
 	file, err := s.root.OpenFile(lockFile, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	if errors.Is(err, unix.ENOSPC) {
+		// A full MDT must not prevent deletions. Without the file, no other controller has a lock.
+		return func() {}, nil
+	} else if err != nil {
 		return nil, err
 	}
 	unlock := func() {

@@ -42,10 +42,25 @@ type remover struct {
 	hasMoved atomic.Bool
 }
 
+func newRemover(ctx context.Context, tool tfs.Tool, top *os.File) *remover {
+	return &remover{ctx: ctx, tool: tool, top: top, slots: make(chan struct{}, removersMax)}
+}
+
+// removeContents empties a directory, also of its snapshots.
+func removeContents(ctx context.Context, tool tfs.Tool, directory *os.File) error {
+	if _, err := unprotect(directory); err != nil {
+		return err
+	}
+	if err := removeEntries(ctx, tool, directory, func(string) (bool, error) { return false, nil }); err != nil {
+		return err
+	}
+	return newRemover(ctx, tool, directory).removeTrees(directory, 0)
+}
+
 // removeEntries removes the listed entries of a directory, unless they are to be kept. It reaches
 // everything through descriptors, and follows no symbolic link.
 func removeEntries(ctx context.Context, tool tfs.Tool, directory *os.File, keeps func(name string) (bool, error)) error {
-	r := &remover{ctx: ctx, tool: tool, top: directory, slots: make(chan struct{}, removersMax)}
+	r := newRemover(ctx, tool, directory)
 	for pass, failures := 0, 0; ; pass++ {
 		err := eachName(directory, func(name string) error {
 			if isKept, err := keeps(name); isKept || err != nil {
@@ -154,12 +169,17 @@ func (r *remover) removeDirectory(parent *os.File, name string, pathBytes int) e
 	if err := unlink(parent, name); !errors.Is(err, unix.ENOTEMPTY) {
 		return err
 	}
-	if r.tool.RemoveSealedTree(r.ctx, directory, treesName) != nil {
-		if err := r.remove(directory, treesName, pathBytes); err != nil {
-			return err
-		}
+	if err := r.removeTrees(directory, pathBytes); err != nil {
+		return err
 	}
 	return unlink(parent, name)
+}
+
+func (r *remover) removeTrees(directory *os.File, pathBytes int) error {
+	if r.tool.RemoveSealedTree(r.ctx, directory, treesName) == nil {
+		return nil
+	}
+	return r.remove(directory, treesName, pathBytes)
 }
 
 // Each removal waits for the MDS's log, so several at once are faster.

@@ -53,11 +53,19 @@ func (s Snapshot) places() []string {
 }
 
 // CreateSnapshot returns when the snapshot is complete. If it exists, it must be of that volume.
-func (s *Store) CreateSnapshot(ctx context.Context, name, volumeName string, parameters volume.SnapshotParameters) (Snapshot, error) {
+func (s *Store) CreateSnapshot(ctx context.Context, name, volumeName string, parameters volume.SnapshotParameters, gate Gate) (Snapshot, error) {
 	// A retry must not wait for the source, which may be in deletion by now.
-	if found, err := s.matchSnapshot(name, volumeName); !errors.Is(err, fs.ErrNotExist) {
-		return found, err
+	found, err := s.matchSnapshot(name, volumeName)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = gate(func() (err error) {
+			found, err = s.snapshotIfMissing(ctx, name, volumeName, parameters)
+			return err
+		})
 	}
+	return found, err
+}
+
+func (s *Store) snapshotIfMissing(ctx context.Context, name, volumeName string, parameters volume.SnapshotParameters) (Snapshot, error) {
 	unlock, err := s.lock(exclusive(snapshotSubject(name)), shared(volumeSubject(volumeName)))
 	if err != nil {
 		return Snapshot{}, err
@@ -83,8 +91,7 @@ func (s *Store) CreateSnapshot(ctx context.Context, name, volumeName string, par
 		Volume: volumeName, Project: source.project, Settings: source.settings,
 	}
 	if err := s.buildSnapshot(ctx, entry, &created, source, parameters.PerFile); err != nil {
-		s.failAttempt(ctx, entry)
-		return Snapshot{}, err
+		return Snapshot{}, s.failAttempt(ctx, entry, path.Join(snapshotsDirectory, name), err)
 	}
 	return created, nil
 }
@@ -203,6 +210,9 @@ func (s *Store) deleteTreeIn(ctx context.Context, place, tree string) error {
 		return ignoreAbsent(err)
 	}
 	defer trees.Close()
+	if _, err := unprotect(trees); err != nil {
+		return err
+	}
 	names, err := trees.Readdirnames(-1)
 	if err != nil {
 		return err
@@ -214,7 +224,8 @@ func (s *Store) deleteTreeIn(ctx context.Context, place, tree string) error {
 			}
 		}
 	}
-	if err := unlink(directory, treesName); !errors.Is(err, syscall.ENOTEMPTY) {
+	// In a protected volume, the empty directory stays until the volume is deleted.
+	if err := unlink(directory, treesName); !errors.Is(err, syscall.ENOTEMPTY) && !errors.Is(err, syscall.EPERM) {
 		return ignoreMissing(err)
 	}
 	return nil

@@ -7,9 +7,11 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -19,6 +21,15 @@ const (
 )
 
 var attemptName = regexp.MustCompile(`^((volume|snapshot)\.([a-z0-9_-]+))\.[A-Z2-7]+(\.abandoned)?$`)
+
+// Gate runs the work for a snapshot or a clone that does not exist yet, or refuses to.
+type Gate func(copyTree func() error) error
+
+// UndoneError is the failure of a snapshot or a clone of which nothing exists.
+type UndoneError struct{ Cause error }
+
+func (e UndoneError) Error() string { return e.Cause.Error() }
+func (e UndoneError) Unwrap() error { return e.Cause }
 
 // beginAttempt discards earlier attempts, and returns a new, empty entry. The caller has the lock.
 func (s *Store) beginAttempt(ctx context.Context, subject string) (string, error) {
@@ -33,10 +44,22 @@ func (s *Store) beginAttempt(ctx context.Context, subject string) (string, error
 }
 
 // failAttempt cleans up at once, because Kubernetes does not delete what it failed to create.
-func (s *Store) failAttempt(ctx context.Context, entry string) {
+// It returns the cause, as an UndoneError if neither the target nor any attempt at it exists.
+func (s *Store) failAttempt(ctx context.Context, entry, target string, cause error) error {
 	if err := RetryStale(func() error { return s.discard(ctx, path.Base(entry)) }); err != nil {
 		slog.Warn("cannot remove an unfinished clone or snapshot; a later call will", "entry", entry, "error", err)
+		return cause
 	}
+	// If the locks were lost, another controller can be at work. Its entry moves in this order.
+	subject := strings.TrimSuffix(path.Base(entry), path.Ext(entry))
+	names, err := s.list(workDirectory)
+	if err != nil || slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, subject+".") }) {
+		return cause
+	}
+	if _, err := s.root.Lstat(target); !errors.Is(err, fs.ErrNotExist) {
+		return cause
+	}
+	return UndoneError{cause}
 }
 
 func (s *Store) discardAttempts(ctx context.Context, subject string) error {

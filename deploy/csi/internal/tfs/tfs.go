@@ -179,6 +179,9 @@ type exitError struct {
 func (e exitError) Error() string              { return e.message }
 func (e exitError) GRPCStatus() *status.Status { return status.New(codeOf(e.exitStatus), e.message) }
 
+// IsNoSpace reports whether a command has failed with ENOSPC.
+func IsNoSpace(err error) bool { return errnoOf(err) == syscall.ENOSPC }
+
 // errnoOf returns 0 unless a command has exited with an error.
 func errnoOf(err error) syscall.Errno {
 	var exit exitError

@@ -40,13 +40,23 @@ func withConsistency(perFile bool, command ...string) []string {
 	return append(command, "--")
 }
 
+// ChangingError means that a tree changed during each pass of its copy.
+type ChangingError struct{ Message string }
+
+func (e ChangingError) Error() string { return e.Message }
+
+// GRPCStatus gives the error a final code.
+func (e ChangingError) GRPCStatus() *status.Status {
+	return status.New(codes.FailedPrecondition, e.Message)
+}
+
 // copyError gives a final code to the failures that last. After any other code, Kubernetes keeps an
 // object that the user has deleted until a retry succeeds.
 func copyError(err error, perFileSetting string) error {
 	switch errnoOf(err) {
 	case syscall.EBUSY:
 		message, _, _ := strings.Cut(err.Error(), "; try again")
-		return status.Errorf(codes.FailedPrecondition, "%s; pause the pods that write to the volume, or set %s", message, perFileSetting)
+		return ChangingError{message + "; pause the pods that write to the volume, or set " + perFileSetting}
 	case syscall.EMLINK, syscall.EOPNOTSUPP, syscall.EEXIST, syscall.EMFILE, syscall.ENAMETOOLONG:
 		return status.Error(codes.FailedPrecondition, err.Error())
 	case syscall.ENOSPC, syscall.EDQUOT:
