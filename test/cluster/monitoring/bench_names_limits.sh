@@ -1,5 +1,5 @@
 # tfs bench names a throttled link and a throttled disk, and neither shows in the figure of the other.
-# Full only: each run takes ten seconds
+# Full only: each run takes 20 seconds
 # Alone: a verdict depends on rates
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -38,7 +38,7 @@ as=("${remote[@]}")
 all_are_up() { [ "$("${as[@]}" "$tfs" osts "$WORK/far" | grep -c ' ACTIVE')" = 3 ]; }
 until_true 60 all_are_up
 measure() {
-  bench --duration 15 --size 512M "$WORK/far"
+  bench --duration 20 --size 512M "$WORK/far"
   is_complete
   python3 -c 'import json, sys; j = json.load(open(sys.argv[1])); print(j["verdict"], j["slow"], sep="\n")' "$WORK/report"
 }
@@ -53,7 +53,7 @@ shows "all(8 * MiB < server['bytes_per_second'] < 13 * MiB for server in links['
   "16 * MiB < links['total_bytes_per_second'] < 26 * MiB" \
   "min(disks['read_bytes_per_second'], disks['write_bytes_per_second']) > 26 * MiB"
 
-echo "-- one link has"
+echo "-- only link 2 is slow"
 tc qdisc del dev link1 root
 "${remote[@]}" tc qdisc del dev link1 root
 measure

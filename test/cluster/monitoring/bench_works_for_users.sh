@@ -27,6 +27,7 @@ expect 0 counter "$WORK/cached" disk_cache.hit_bytes
 expect 0 counter "$WORK/cached" memory_cache.hit_bytes
 # The client knows the files that it has created, unless it has dropped them.
 [ "$(counter "$WORK/cached" mds.readdir || echo 0)" != 0 ] || fail "the stat calls have not reached the MDS"
+! grep '"event":"refused"' <(mds_log) || fail "it has connected without a key"
 is_clean
 
 echo "-- restricted keys"
@@ -65,7 +66,7 @@ done
 
 echo "-- a pool"
 "$tfs" pool new two "$mnt"
-"$tfs" pool add two 1 2 "$mnt"
+"$tfs" pool add two OST0001 OST0002 "$mnt"
 "$tfs" setstripe -p two --copies 1 "$dir"
 bench "$dir"
 shows "[ost['name'] for ost in disks['osts']] == ['trainfs-OST0001', 'trainfs-OST0002']" "mount['copies'] == 1"

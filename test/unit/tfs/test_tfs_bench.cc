@@ -73,6 +73,9 @@ TEST_CASE("bench: it cannot tell without clear evidence") {
   auto shared = runOf(1000 * kMega, 1000 * kMega, 100 * kMega);
   shared.ranks[0].read.serverShare = 0.9;
   CHECK(limitOf(shared) == "unknown");
+  auto busy = runOf(1000 * kMega, 1000 * kMega, 600 * kMega);
+  busy.ranks[0].read.cpuBusy = 1;
+  CHECK(limitOf(busy) == "unknown");
   auto brief = runOf(100 * kMega, 1000 * kMega, 280 * kMega);
   brief.ranks[0].read.bytes = {28 * kMega, 0.1};
   CHECK(assess(brief).read.reason.starts_with("it took only"));

@@ -11,6 +11,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/mount_attributes.h"
+#include "admin/cluster/relay_client.h"
 #include "admin/output/progress.h"
 #include "admin/services/activity_client.h"
 #include "admin/services/quota_client.h"
@@ -85,6 +86,8 @@ class ServerWatch {
  public:
   ServerWatch(Mount mount, const std::vector<const TargetStatus*>& osts)
       : mount_(std::move(mount)) {
+    // The MDS would log the attempt of another user as a refused connection.
+    isAllowed_ = !mayRelay(mount_) || (!mount_.clientHasKey && geteuid() == 0);
     std::set<std::string> seen;
     for (const TargetStatus* ost : osts)
       if (seen.insert(ost->nodeName()).second)

@@ -13,12 +13,14 @@
 namespace trainfs::tfs::bench {
 namespace {
 
+// The read has more time than the write, so that it usually reaches the end of its files. Data that
+// was read ahead in vain would lower its rate.
 constexpr std::array<StepKind, 11> kStepKinds = {{{"the start", 0},
                                                   {"disks", 0.36},
                                                   {"links", 0.10},
                                                   {"all links at once", 0.05},
-                                                  {"sequential write", 0.20},
-                                                  {"sequential read", 0.14},
+                                                  {"sequential write", 0.14},
+                                                  {"sequential read", 0.20},
                                                   {"create", 0.07},
                                                   {"stat", 0.04},
                                                   {"read of small files", 0.04},

@@ -266,7 +266,8 @@ class Judge {
         saturated.push_back("on " + rank.node + ", " + stream.saturatedLink);
     }
     if (2 * saturated.size() > measured_.ranks.size()) return {"links", saturated.front()};
-    if (const double busy = medianRate(cpus); busy >= kCpuBusy)
+    const bool hasSpare = std::max(disks.use, links.use) < kSpare;
+    if (const double busy = medianRate(cpus); busy >= kCpuBusy && hasSpare)
       return {"cpu",
               fmt::format("the CPUs of {} were {} busy",
                           all_.nodes.size() == 1 ? "this node" : "the nodes", formatPercent(busy))};
@@ -277,7 +278,7 @@ class Judge {
     if (hasLinks && links.use == 0) return {"unknown", "the links were not measured"};
     const std::string uses = "the disks were at " + formatPercent(disks.use) +
                              (hasLinks ? " and the links at " + formatPercent(links.use) : "");
-    if (std::max(disks.use, links.use) >= kSpare) return {"unknown", uses};
+    if (!hasSpare) return {"unknown", uses};
     if (medianRate(inServer) >= kSpare)
       return {"unknown", uses +
                              ", but requests spent most of their time in the servers; OSTs may "
