@@ -134,13 +134,29 @@ cat "$WORK/rank0"
 is_clean
 until_true 120 no_objects
 
+echo "-- the only copy stops responding during the write"
+"$tfs" setstripe -c 4 -S 1M --copies 1 "$dir"
+"${user[@]}" "$tfs" bench --duration 20 --timeout 20 --size 4G --ranks 2 --rank 1 --run-id hangs "$dir" >"$WORK/rank1" 2>&1 &
+ranks[1]=$!
+"${user[@]}" "$tfs" bench --duration 20 --timeout 20 --size 4G --ranks 2 --rank 0 --run-id hangs "$dir" >"$WORK/rank0" 2>&1 &
+ranks[0]=$!
+until_true 120 has_reached 4 "$dir" hangs
+freeze ost3
+rank_ends_with 0 110 "sequential write: timed out"
+rank_ends_with 1 110
+is_clean
+thaw
+"$tfs" setstripe -d "$dir"
+is_down() { grep -q "OST0003.*INACTIVE" <("$tfs" osts "$mnt"); }
+is_up() { ! is_down; }
+until_true 60 is_up
+
 echo "-- an OST that hangs, and one that is down"
 freeze ost3
 fails_with 110 "trainfs-OST0003: no reply" bench --timeout 20 "$dir"
 thaw
 is_clean
 minicluster stop ost3
-is_down() { grep -q "OST0003.*INACTIVE" <("$tfs" osts "$mnt"); }
 until_true 60 is_down
 bench "$dir"
 is_complete

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <random>
@@ -119,10 +118,7 @@ int runIn(const std::string& path, const BenchRequest& request, Launch launch) {
     settings.mount = mount;
     return reportingFailures(kBench.name, [&] { return runRank(settings, launch, request.json); });
   });
-  if (const int signal = caughtSignal(); signal != 0) {
-    std::signal(signal, SIG_DFL);
-    std::raise(signal);
-  }
+  dieOfCaughtSignal();
   return status;
 }
 

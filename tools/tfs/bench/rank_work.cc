@@ -165,6 +165,7 @@ void RankWork::probeWrite() {
   const auto written = attempt<StreamResult>(
       kindOf(Step::kWrite).name, deadline_,
       [files, probe = probe_](auto& cancelled) { return writeStreams(probe, *files, cancelled); });
+  hasWriteHung_ = !written && Clock::now() >= deadline_;
   if (!written) return;
   result_.write = *written;
   const auto coldness =
@@ -186,7 +187,9 @@ void RankWork::probeRead() {
   result_.read.whyWarm = whyWarm_;
 }
 
+// A small file has a name, which cannot be removed while its fsync hangs.
 void RankWork::probeSmallFiles(Step step) {
+  if (hasWriteHung_) return;
   const auto count = static_cast<uint64_t>(result_.create.count);
   const auto measure = [step, count, probe = probe_](const Cancellation& cancelled) {
     if (step == Step::kCreate) return createSmallFiles(probe, cancelled);

@@ -53,7 +53,7 @@ class RankWork {
   std::set<uint32_t> failedOsts_;
   Files networkFiles_, streamFiles_;
   std::string whyWarm_;
-  bool areSmallFilesCold_ = false;
+  bool hasWriteHung_ = false, areSmallFilesCold_ = false;
 };
 
 }  // namespace trainfs::tfs::bench

@@ -21,16 +21,17 @@ constexpr std::chrono::seconds kCancelWait{2};
 
 std::atomic<int> signalCaught = 0;
 
-// srun can pass on a signal that its tasks have got already, so a second one changes nothing.
-void noteSignal(int signal) {
-  int none = 0;
-  if (signalCaught.compare_exchange_strong(none, signal)) alarm(kCleanUpSeconds);
-}
-
-void exitAtDeadline(int /*signal*/) {
+// It has a thread of its own, because a handler would not run on a thread that waits for a lock in
+// the kernel. An unlink does so behind an fsync that hangs, and only the exit ends that fsync.
+void awaitSignals(sigset_t signals) {
   constexpr std::string_view kText =
       "tfs bench: timed out: the file system does not respond; see 'tfs health'. The next run "
       "removes any files that are left.\n";
+  for (int signal = 0; sigwait(&signals, &signal) != 0 || signal != SIGALRM;) {
+    // srun can pass on a signal that its tasks have got already, so a second one changes nothing.
+    int none = 0;
+    if (signalCaught.compare_exchange_strong(none, signal)) alarm(kCleanUpSeconds);
+  }
   (void)!write(STDERR_FILENO, kText.data(), kText.size());
   _exit(ETIMEDOUT);
 }
@@ -48,11 +49,18 @@ double secondsSince(Instant start) {
 
 // A signal that is ignored, as under nohup(1), stays so.
 void superviseProcess(double seconds) {
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP})
-    if (std::signal(signal, noteSignal) == SIG_IGN) std::signal(signal, SIG_IGN);
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGALRM);
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
+    struct sigaction action{};
+    sigaction(signal, nullptr, &action);
+    if (action.sa_handler != SIG_IGN) sigaddset(&signals, signal);
+  }
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  std::thread(awaitSignals, signals).detach();
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);
-  std::signal(SIGALRM, exitAtDeadline);
   moveProcessDeadline(seconds);
 }
 
@@ -62,6 +70,16 @@ void moveProcessDeadline(double seconds) {
 
 int caughtSignal() {
   return signalCaught;
+}
+
+void dieOfCaughtSignal() {
+  const int signal = signalCaught;
+  if (signal == 0) return;
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, signal);
+  pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
+  std::raise(signal);
 }
 
 void throwIfSignalled() {
@@ -96,7 +114,6 @@ bool runUntil(Instant deadline, const std::function<void()>& watch,
     done.wait_for(kCancelWait);
     throw;
   }
-  throwIfSignalled();  // which may be why the work has failed
   done.get();
   return true;
 }

@@ -21,11 +21,12 @@ Instant after(double seconds, Instant start = Clock::now());
 double secondsSince(Instant start);
 
 // Makes SIGINT, SIGTERM and SIGHUP set a flag. The process exits by itself with a message after
-// `seconds`, or if the clean-up after a signal hangs.
+// `seconds`, or if the clean-up after a signal hangs. Call it before any thread starts.
 void superviseProcess(double seconds);
 void moveProcessDeadline(double seconds);
-int caughtSignal();       // 0: none
-void throwIfSignalled();  // a Failure with EINTR
+int caughtSignal();        // 0: none
+void throwIfSignalled();   // a Failure with EINTR
+void dieOfCaughtSignal();  // if there is one
 
 // A Failure that says "cannot WHAT: strerror".
 Failure systemFailure(const std::string& what, int code);
