@@ -137,6 +137,12 @@ is_limited() {
 until_true 120 is_limited
 on login scancel "$job"
 
+echo "-- tfs bench"
+bench=$(example tfs-bench.1 srun)
+alice "SLURM_PARTITION=gpu ${bench/tfs bench/tfs bench --json --duration 5 --size 16M}" >report.json
+expect "2 2 []" json "it['ranks'], len({node['name'] for node in it['nodes']}), it['errors']" <report.json
+expect "" alice 'ls -A /mnt/trainfs/scratch'
+
 # The broken node is the job's second one, and the job does not reach its srun: only PrologFlags makes the prolog run there.
 prolog_drains() { # HOW: shell code that breaks the mount of gpu02
   echo "-- the prolog, after: $1"
