@@ -175,6 +175,18 @@ class RestartClient(FileAction):
             self.tfs("client", "restart", self.run.dir / name)
 
 
+class Bench(FileAction):
+    """Its probes drop pages and directory entries from the caches that the load uses."""
+
+    share = 0.4
+
+    def perform(self):
+        directory = self.mount / self.label
+        execute("mkdir", directory)
+        self.tfs("bench", "--duration", 2, "--size", "16M", directory)
+        execute("rmdir", directory)  # It has left nothing.
+
+
 class ClusterAction(Action):
     """Needs no mount."""
 
