@@ -1,0 +1,101 @@
+"""Runs a step on a host. It connects only if the plan has something to do there."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+from ..module_utils.system import Failure, Json
+from ..plugin_utils.actions import SKIPPED, Action, changed, warn
+from ..plugin_utils.inventory import Host
+from ..plugin_utils.package_files import read_offer
+from ..plugin_utils.variables import plain
+
+SECRET_CHARACTERS_MIN = 12  # Masking a shorter value, such as "debug", would damage the results.
+
+
+def texts_in(value: Any) -> list[str]:
+    if isinstance(value, (dict, list)):
+        return [text for each in (value.values() if isinstance(value, dict) else value) for text in texts_in(each)]
+    return [value] if isinstance(value, str) else []
+
+
+class ActionModule(Action):
+    def act(self, **arguments: Any) -> Json:
+        step, server = arguments["step"], arguments.get("server")
+        name = server["host"] if server else str(self.variables["inventory_hostname"])
+        if name not in self.live_hosts():
+            return SKIPPED
+        if step == "survey":
+            return self.survey(self.inventory.host(name))
+        if name in self.plan["refusals"]:
+            raise Failure(self.plan["refusals"][name])
+        if server:
+            work = {"what": f"restart {server['unit']} on {name}", "request": server}
+        else:
+            work = plain(self.plan["host_steps"].get(step, {}).get(name))
+        if work is None:
+            return SKIPPED
+        if self._task.check_mode:
+            return changed(work["what"])
+        request, keys = work["request"], {}
+        if step == "install":
+            request["files"] = self.upload(request["files"])
+        elif step == "keys":
+            keys = self.keys(request["names"])
+        elif request.get("format"):
+            self.require_reservation()
+        result = self.call_host(self.inventory.host(name), step, request, keys)
+        if result.get("failed"):
+            return result
+        warn([f"{name}: {note}" for note in result["found"].get("notes", ())])
+        return changed(work["what"], result)
+
+    def call_host(self, host: Host, step: str, request: Json, keys: Json) -> Json:
+        source = self.inventory.source()
+        common = {
+            "fsname": host.fsname,
+            "source": source,
+            "address": "".join(host.address[:1]),
+            "disks": host.disks,
+            "mount": host.mount(source),
+            "write_behind": host.write_behind is not False,
+            "wait_seconds": host.wait_seconds,
+        }
+        # The module masks these texts in all that it returns or logs. The address of a webhook is often a secret.
+        masked = [text for text in texts_in(host.manager_config) if len(text) >= SECRET_CHARACTERS_MIN]
+        masked = [text for text in masked if text not in texts_in(common) and not text.startswith("/")]
+        masked = [text for text in masked if text != host.manager_config.get("name") and "manager" in host.roles]
+        secrets = {"settings": host.settings(source), "keys": keys, "masked": masked}
+        return self.call("on_host", step=step, request={**common, **request}, secrets=secrets)
+
+    def survey(self, host: Host) -> Json:
+        addresses = {each for server in self.inventory.with_role("mds") for each in server.address}
+        addresses.update(host.address if "oss" in host.roles else ())
+        request = {"addresses": sorted(addresses), "offered_version": read_offer(host.packages).version}
+        return self.call_host(host, "survey", request, {})
+
+    def upload(self, files: list[str]) -> list[str]:
+        directory = self._connection._shell.tmpdir or self._make_tmp_path()
+        copies = [os.path.join(directory, os.path.basename(file)) for file in files]
+        for file, copy in zip(files, copies, strict=True):
+            self._transfer_file(file, copy)
+        self._fixup_perms2([directory, *copies], execute=False)
+        return copies
+
+    def keys(self, names: list[str]) -> Json:
+        texts = {name: text for each in self.loop_results("tfs_keys") for name, text in each["found"]["keys"].items()}
+        if missing := [name for name in names if not texts.get(name)]:
+            raise Failure(
+                f"the key '{missing[0]}' could not be read from a host of trainfs_mds; run the playbook again"
+            )
+        return {name: texts[name] for name in names}
+
+    def require_reservation(self) -> None:
+        granted = sum(each["found"]["granted"] for each in self.loop_results("tfs_reserved"))
+        total = len(self.inventory.members["mds"])
+        if 2 * granted <= total:
+            raise Failure(
+                f"nothing was formatted, because only {granted} of {total} hosts of trainfs_mds have reserved the OST "
+                "indexes. The others are unreachable, or another run has taken the indexes; run the playbook again"
+            )

@@ -1,0 +1,115 @@
+"""The configuration files and systemd units of the MDS, the OSS and the manager."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import tempfile
+from pathlib import Path
+
+from .disks import release_devices
+from .system import CONFIG_DIR, Failure, Json, attempt, is_installed, read_text, run, write_text
+
+INSTANCES = {"mds": "mdt0", "oss": "oss0", "manager": "manager"}  # as in the manual
+TARGET_KEYS = {"mds": "target", "oss": "targets"}
+MARK = "# Ansible overwrites this file. Change the inventory instead."
+# A file here says that a unit has not been restarted since its configuration changed. A reboot does both.
+PENDING_RESTARTS = Path("/run/trainfs-ansible")
+RESTART_SECONDS = 900  # more than the units allow for a stop and a start
+
+
+def unit_of(kind: str) -> str:
+    return f"trainfs-{kind}@{INSTANCES[kind]}.service"
+
+
+def kind_of(unit: str) -> str:
+    return unit.removeprefix("trainfs-").partition("@")[0]
+
+
+def config_of(unit: str) -> Path:
+    return CONFIG_DIR / (unit.partition("@")[2].removesuffix(".service") + ".toml")
+
+
+def config_text(kind: str, settings: str, targets: list[str]) -> str:
+    named = f"{TARGET_KEYS[kind]} = {json.dumps(targets, ensure_ascii=False)}\n" if kind in TARGET_KEYS else ""
+    return f"{MARK}\n{named}{settings}"
+
+
+def configured_targets(kind: str) -> list[str]:
+    found = re.search(r"^targets? = (\[.*\])$", read_text(config_of(unit_of(kind))), re.MULTILINE)
+    return re.findall(r'"([^"]+)"', found[1]) if found else []
+
+
+def config_problem(kind: str, text: str) -> str:
+    """What the installed program has against this configuration."""
+    if not is_installed(f"trainfs-{kind}"):
+        return ""
+    with tempfile.NamedTemporaryFile("w", suffix=".toml", encoding="utf-8") as file:
+        file.write(text)
+        file.flush()
+        checked = attempt(f"trainfs-{kind}", f"--config={file.name}", "--check-config")
+        said = re.sub(re.escape(file.name) + r"(:\d+)*:? *", "", checked.errors.strip())
+    return "" if checked.status == 0 else said or checked.reason
+
+
+def running_units() -> dict[str, bool]:
+    """The active units of trainfs, and for each whether its program has been replaced since it started."""
+    patterns = [f"trainfs-{kind}@*.service" for kind in (*INSTANCES, "gateway")]
+    shown = run("systemctl", "show", "--property=Id,ActiveState,MainPID", *patterns).output
+    units = {}
+    for block in filter(None, shown.strip().split("\n\n")):
+        values = dict(line.split("=", 1) for line in block.splitlines())
+        if values["ActiveState"] in ("active", "reloading"):
+            try:
+                units[values["Id"]] = os.readlink(f"/proc/{values['MainPID']}/exe").endswith(" (deleted)")
+            except FileNotFoundError:
+                continue
+    return units
+
+
+def describe(kind: str, text: str | None) -> Json:
+    """Compares the host with the wanted configuration, which is None if the host does not have this role."""
+    unit = unit_of(kind)
+    present = read_text(config_of(unit))
+    is_current = present == text and not (PENDING_RESTARTS / unit).exists()
+    return {
+        "configured": bool(present),
+        "foreign": bool(present) and MARK not in present,
+        "current": is_current,
+        "enabled": bool(present) and attempt("systemctl", "is-enabled", unit).output.strip() == "enabled",
+        "problem": "" if text is None or present == text else config_problem(kind, text),
+    }
+
+
+def restart(unit: str) -> None:
+    outcome = attempt("systemctl", "restart", unit, seconds=RESTART_SECONDS)
+    if outcome.status != 0:
+        log = attempt("journalctl", "--unit", unit, "--lines=10", "--output=cat", "--no-pager").output
+        raise Failure(f"{unit} does not start: {outcome.reason}\n{log}")
+    (PENDING_RESTARTS / unit).unlink(missing_ok=True)
+
+
+def serve(kind: str, text: str, may_restart: bool) -> None:
+    """Enables and starts the unit. One that runs keeps its configuration, unless `may_restart` is set."""
+    unit = unit_of(kind)
+    if may_restart or unit not in running_units():
+        if problem := config_problem(kind, text):
+            raise Failure(f"trainfs_{kind}_config: {problem}")
+        former = configured_targets(kind)
+        write_text(PENDING_RESTARTS / unit, "")
+        # A server that does not run as root must be able to read its file. Only that of the manager has secrets.
+        write_text(config_of(unit), text, 0o600 if kind == "manager" else 0o644)
+        run("systemctl", "enable", unit)
+        restart(unit)
+        release_devices(sorted(set(former) - set(configured_targets(kind))))
+    else:
+        run("systemctl", "enable", unit)
+
+
+def remove(kind: str) -> None:
+    unit = unit_of(kind)
+    if config_of(unit).exists():
+        run("systemctl", "disable", "--now", unit, seconds=RESTART_SECONDS)
+        release_devices(configured_targets(kind))
+        config_of(unit).unlink()

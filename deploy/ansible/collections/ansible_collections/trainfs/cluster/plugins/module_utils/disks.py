@@ -1,0 +1,179 @@
+"""Finds out what a disk holds, and formats one that holds nothing. A disk is a block device or a directory."""
+
+from __future__ import annotations
+
+import errno
+import os
+import re
+import stat
+import time
+from pathlib import Path
+
+from .system import Failure, Json, attempt, changed_state, is_installed, load_state, mount_table, read_text, run
+
+TARGET_FILE = "trainfs-target.toml"
+DEVICE_MOUNTS = Path("/run/trainfs-targets")
+DEVICE_BYTES_MIN = 300 << 20
+HIDDEN_FROM_UNITS = ("/tmp", "/var/tmp", "/usr", "/etc", "/boot", "/dev", "/run")
+SAMPLE_BYTES = 64 << 10
+
+
+def target_name(kind: str, index: int) -> str:
+    return f"{kind.upper()}{index:04x}"
+
+
+def inspect(name: str) -> Json:
+    """Changes nothing. `state` is blank, interrupted (our own unfinished format), target or unusable."""
+    unfinished = [key for key, entry in load_state()["targets"].items() if entry["disk"] == name and not entry["done"]]
+    disk: Json = {"name": name, "identity": name, "wwid": "", "is_device": False}
+    try:
+        status = os.stat(name)
+        if stat.S_ISBLK(status.st_mode):
+            number = f"{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}"
+            disk.update(identity=number, wwid=world_wide_name(number), is_device=True)
+            disk.update(inspect_device(name, number, unfinished))
+        elif stat.S_ISDIR(status.st_mode):
+            disk.update(identity=f"{status.st_dev}/{status.st_ino}")
+            disk.update(inspect_directory(Path(name).resolve(), bool(unfinished)))
+        else:
+            raise Failure("is neither a block device nor a directory")
+    except FileNotFoundError:
+        disk.update(state="unusable", problem="does not exist")
+    except OSError as error:
+        disk.update(state="unusable", problem=f"cannot be read: {error.strerror}")
+    except Failure as failure:
+        disk.update(state="unusable", problem=str(failure))
+    return disk
+
+
+def world_wide_name(number: str) -> str:
+    """The same for all paths to a disk, also from other hosts. Other kinds of ID are often not unique."""
+    for file in ("wwid", "device/wwid"):
+        try:
+            name = Path("/sys/dev/block", number, file).read_text().strip()
+        except (OSError, ValueError):
+            continue
+        if re.fullmatch(r"(naa|eui)\.0*[1-9a-f][0-9a-f]*", name):
+            return name
+    return ""
+
+
+def parse_target(text: str) -> Json:
+    values = dict(re.findall(r"""^(kind|fsname|index|uuid)\s*=\s*["']?([\w-]+)""", text, re.MULTILINE))
+    if len(values) != 4 or not values["index"].isdigit():
+        raise Failure(f"holds a trainfs target with a corrupt {TARGET_FILE}")
+    return {**values, "index": int(values["index"]), "state": "target"}
+
+
+def inspect_directory(path: Path, may_be_interrupted: bool) -> Json:
+    entries = sorted(set(os.listdir(path)) - {"lost+found"})
+    if TARGET_FILE in entries:
+        return parse_target(read_text(path / TARGET_FILE))
+    if may_be_interrupted and f"{TARGET_FILE}.new" in entries:
+        return {"state": "interrupted"}
+    if entries:
+        raise Failure(f"is not empty: it contains {entries[0]!r}")
+    if any(path.is_relative_to(hidden) for hidden in HIDDEN_FROM_UNITS):
+        raise Failure("is in a place that the servers cannot write to; use a directory below /srv or /data")
+    return {"state": "blank"}
+
+
+def inspect_device(name: str, number: str, unfinished: list[str]) -> Json:
+    points = [mount.point for mount in mount_table() if mount.device == number and mount.root == "/"]
+    probe = attempt("blkid", "-p", "-o", "export", name)
+    if probe.status not in (0, 2):
+        raise Failure(f"cannot be examined: {probe.reason}")
+    signature = dict(re.findall(r"^(\w+)=(.*)$", probe.output, re.MULTILINE))
+    label = re.search(r"-((?:OST|MDT)[0-9a-f]{4})$", signature.get("LABEL", ""))
+    if label and signature.get("TYPE") in ("xfs", "ext4"):
+        text = read_text(Path(points[0], TARGET_FILE)) if points else read_unmounted_target(name, signature["TYPE"])
+        if text:
+            return parse_target(text)
+        if label[1] in unfinished and not points:
+            return {"state": "interrupted"}
+        raise Failure(f"holds the trainfs target {signature['LABEL']}, whose {TARGET_FILE} cannot be read")
+    if points:
+        raise Failure(f"is mounted at {points[0]}")
+    if "TYPE" in signature:
+        raise Failure(f"holds data ({signature['TYPE']})")
+    if "PTTYPE" in signature:
+        raise Failure(f"holds a partition table ({signature['PTTYPE']})")
+    require_zeros(name)
+    if read_text(Path("/sys/dev/block", number, "ro")).strip() == "1":
+        raise Failure("is read-only")
+    return {"state": "blank"}
+
+
+def read_unmounted_target(device: str, file_system: str) -> str:
+    """Mounts in a private namespace and without replaying the journal, so that nothing is written or left behind."""
+    options = "ro,norecovery,nodev,nosuid" + (",nouuid" if file_system == "xfs" else "")
+    script = 'mount -t "$1" -o "$2" "$3" /mnt && head -c 65536 "/mnt/$4"'
+    return attempt("unshare", "--mount", "sh", "-c", script, "sh", file_system, options, device, TARGET_FILE).output
+
+
+def require_zeros(device: str) -> None:
+    """Takes the samples that mkfs.trainfs takes, which may not be installed yet. Some data has no signature."""
+    try:
+        descriptor = os.open(device, os.O_RDONLY | os.O_EXCL)
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        raise Failure("is in use by a mount, LVM, RAID, multipath, swap or a process") from None
+    try:
+        size = os.lseek(descriptor, 0, os.SEEK_END)
+        if size < DEVICE_BYTES_MIN:
+            raise Failure(f"has {size >> 20} MiB, but a target needs at least {DEVICE_BYTES_MIN >> 20} MiB")
+        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_RANDOM)
+        offsets = [step * SAMPLE_BYTES for step in range(64)] + [size - step * SAMPLE_BYTES for step in range(1, 65)]
+        offsets += [size // 256 * step // SAMPLE_BYTES * SAMPLE_BYTES for step in range(1, 256)]
+        for offset in sorted(offsets):
+            if os.pread(descriptor, SAMPLE_BYTES, offset) != bytes(SAMPLE_BYTES):
+                raise Failure(f"holds unknown data near byte {offset}")
+    finally:
+        os.close(descriptor)
+
+
+def reference(disk: Json) -> str:
+    """How a configuration file names the target. A device can have another path after a reboot."""
+    return f"UUID={disk['uuid']}" if disk["is_device"] else str(disk["name"])
+
+
+def format_disk(disk: Json, kind: str, index: int, fs_uuid: str, options: list[str]) -> Json:
+    """The note in the state lets a later run tell an interrupted format, and an unregistered target, from others."""
+    if disk["state"] not in ("blank", "interrupted"):
+        raise Failure(f"{disk['name']} {disk.get('problem', 'has been formatted meanwhile')}; it was not formatted")
+    with changed_state() as state:
+        state["targets"][target_name(kind, index)] = {"disk": disk["name"], "fs_uuid": fs_uuid, "done": False}
+    again = ["--reformat"] if disk["state"] == "interrupted" else []
+    run("mkfs.trainfs", "--quiet", f"--{kind}", f"--index={index}", *options, *again, disk["name"], seconds=3600)
+    return inspect(disk["name"])
+
+
+def prepare_to_serve(disk: Json) -> None:
+    """From here on the target can get data, so no run may take it for an interrupted format."""
+    if disk["state"] != "target":
+        raise Failure(f"{disk['name']} {disk.get('problem', 'is not formatted')}")
+    with changed_state() as state:
+        for key, entry in list(state["targets"].items()):
+            if key == target_name(disk["kind"], disk["index"]):
+                entry["done"] = True
+            elif entry["disk"] == disk["name"] and not entry["done"]:
+                del state["targets"][key]
+    link = Path("/dev/disk/by-uuid", disk["uuid"])
+    if not disk["is_device"] or link.exists():
+        return
+    if is_installed("udevadm"):
+        attempt("udevadm", "trigger", os.path.realpath(disk["name"]))
+    deadline = time.monotonic() + 60
+    while not link.exists():
+        if time.monotonic() > deadline:
+            raise Failure(f"{link} has not appeared for {disk['name']}; check that udev runs")
+        time.sleep(0.1)
+
+
+def release_devices(references: list[str]) -> None:
+    """Unmounts devices that no server uses any more, so that the operator can wipe or pull them."""
+    points = {str(DEVICE_MOUNTS / each.removeprefix("UUID=")) for each in references if each.startswith("UUID=")}
+    for mount in mount_table():
+        if mount.point in points:
+            attempt("umount", mount.point)

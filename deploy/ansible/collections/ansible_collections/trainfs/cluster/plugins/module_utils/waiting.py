@@ -1,0 +1,101 @@
+"""Decides whether the file system has the redundancy that the next step needs, and waits for it."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from .cluster import Cluster
+from .disks import target_name
+from .system import Failure, Json
+
+METADATA_FINDINGS = ("no_quorum", "no_leader", "wrong_name", "replica_", "mdt_")
+DATA_FINDINGS = ("no_osts", "ost_down", "ost_unreachable", "disk_failed", "chains_", "rebuild_")
+PROGRESS_FINDINGS = ("chains_rebuilding", "replica_lag")
+STALLED_SECONDS = 120  # to wait while nothing catches up
+OBSTACLES_SHOWN_MAX = 20
+
+
+@dataclass(frozen=True)
+class Verdict:
+    obstacles: list[str]
+    is_progressing: bool = False
+
+
+def describe(finding: Json) -> str:
+    return f"{finding['target']}: {finding['cause']} (remedy: {finding['remedy']})"
+
+
+def problems(health: Json, kinds: tuple[str, ...] = ("",), except_replicas: tuple[str, ...] = ()) -> list[str]:
+    """The findings whose kind starts with one of `kinds`. Those of the replicas at these addresses do not count."""
+    return [
+        describe(each)
+        for each in health["findings"]
+        if each["severity"] != "notice"
+        and each["kind"].startswith(kinds)
+        and each["target"].partition("@")[2] not in except_replicas
+    ]
+
+
+def chains_at_risk(chains: list[Json], osts: list[int]) -> list[str]:
+    """The chains that already lack a copy, and would lose another if these OSTs stopped."""
+    found = []
+    for chain in chains:
+        serving = [member["ost"] for member in chain["members"] if member["state"] == "serving"]
+        if len(serving) < chain["copies"] and set(serving) & set(osts):
+            found.append(f"chain {chain['chain']} has {len(serving)} of {chain['copies']} copies")
+    return found
+
+
+def chains_catching_up(chains: list[Json], osts: list[int]) -> list[str]:
+    """The chains that lack a copy which one of these OSTs has yet to provide."""
+    return [
+        f"{target_name('ost', member['ost'])} has not caught up in chain {chain['chain']}"
+        for chain in chains
+        if sum(member["state"] == "serving" for member in chain["members"]) < chain["copies"]
+        for member in chain["members"]
+        if member["ost"] in osts and member["state"] != "serving"
+    ]
+
+
+def judge(cluster: Cluster, goal: Json) -> Verdict:
+    """`goal["until"]` names the condition. Every one includes that all replicas of the metadata are in step."""
+    health, until = cluster.health(), goal["until"]
+    is_progressing = any(each["kind"] in PROGRESS_FINDINGS for each in health["findings"])
+    excepted = tuple(goal.get("except_replicas", ()))
+    if until == "healthy":
+        return Verdict(problems(health), is_progressing)
+    if until == "redundant":
+        return Verdict(problems(health, METADATA_FINDINGS + DATA_FINDINGS, excepted), is_progressing)
+    obstacles = problems(health, METADATA_FINDINGS, excepted)
+    if goal["osts"] and not obstacles:
+        chains = cluster.query("chain", "list")["chains"]
+        if until == "may_stop":
+            obstacles = chains_at_risk(chains, goal["osts"])
+        else:
+            names = tuple(f"{cluster.fsname}-{target_name('ost', index)}" for index in goal["osts"])
+            obstacles = [each for each in problems(health, DATA_FINDINGS) if each.startswith(names)]
+            obstacles += chains_catching_up(chains, goal["osts"])
+        if obstacles:
+            obstacles = list(dict.fromkeys(problems(health, DATA_FINDINGS) + obstacles))
+    return Verdict(obstacles, is_progressing)
+
+
+def wait(look: Callable[[], Verdict], seconds: float, what: str) -> None:
+    """Waits at most `seconds`, and less if nothing catches up: a server that is down needs the operator."""
+    began = last_progress = time.monotonic()
+    while True:
+        try:
+            verdict = look()
+        except Failure as failure:  # For example during an election.
+            verdict = Verdict([str(failure)])
+        if not verdict.obstacles:
+            return
+        now = time.monotonic()
+        if verdict.is_progressing:
+            last_progress = now
+        if now - began >= seconds or now - last_progress >= STALLED_SECONDS:
+            shown = "".join(f"\n  * {each}" for each in verdict.obstacles[:OBSTACLES_SHOWN_MAX])
+            raise Failure(f"{what} after {now - began:.0f} s. Remove the cause, and run the playbook again.{shown}")
+        time.sleep(min(0.5 + (now - began) / 10, 10))

@@ -1,0 +1,194 @@
+"""Examines or changes one host. The action plugin `host` calls it with a request from the plan."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Callable
+from pathlib import Path
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils import daemons, disks, keys, mounts, packages
+from ..module_utils.cluster import Cluster, replica_address
+from ..module_utils.system import STATE_DIR, Failure, Json, load_state, run, write_text
+
+
+def target_references(found: list[Json]) -> list[str]:
+    """In the order of their indexes, so that the order in the inventory means nothing."""
+    return [disks.reference(disk) for disk in sorted(found, key=lambda disk: disk["index"])]
+
+
+def survey(request: Json, secrets: Json) -> Json:
+    if os.geteuid() != 0:
+        raise Failure("the playbooks need root; log in as root, or pass --become")
+    if not Path("/run/systemd/system").is_dir():
+        raise Failure("the playbooks need systemd")
+    found = {kind: [disks.inspect(name) for name in names] for kind, names in request["disks"].items()}
+    described = {}
+    for kind in daemons.INSTANCES:
+        text = None
+        if kind in secrets["settings"]:
+            own = found.get(kind, [])
+            targets = target_references([disk for disk in own if disk["state"] == "target"])
+            targets += [disk["name"] for disk in own if disk["state"] != "target"]
+            text = daemons.config_text(kind, secrets["settings"][kind], targets)
+        described[kind] = daemons.describe(kind, text)
+    return {
+        "hostname": socket.gethostname(),
+        "unresolved": [address for address in request["addresses"] if not resolves(address)],
+        "packages": packages.describe(request["offered_version"]),
+        "disks": found,
+        "formatted": load_state()["targets"],
+        "daemons": described,
+        "units": daemons.running_units(),
+        "keys": keys.describe(request["fsname"]),
+        "mount": mounts.describe(request["mount"]),
+    }
+
+
+def resolves(address: str) -> bool:
+    try:
+        return bool(socket.getaddrinfo(address, None))
+    except OSError:
+        return False
+
+
+def install(request: Json, secrets: Json) -> Json:
+    packages.install(request["files"], request["others"], request["versions"])
+    return {}
+
+
+def serve(kind: str, found: list[Json], secrets: Json, may_restart: bool = False) -> None:
+    for disk in found:
+        disks.prepare_to_serve(disk)
+    daemons.serve(kind, daemons.config_text(kind, secrets["settings"][kind], target_references(found)), may_restart)
+
+
+def begin(request: Json, secrets: Json) -> Json:
+    """Starts an MDS that is down. If the plan says so, it first creates the file system."""
+    (disk,) = map(disks.inspect, request["disks"]["mds"])
+    if request["create"]:
+        if problem := daemons.config_problem("mds", daemons.config_text("mds", secrets["settings"]["mds"], ["/"])):
+            raise Failure(f"trainfs_mds_config: {problem}")
+        if disk["state"] == "interrupted":
+            for name in ("admin", "server", "client"):
+                keys.key_path(request["fsname"], name).unlink(missing_ok=True)
+        options = [f"--fsname={request['fsname']}", "--mgs", "--auth"]
+        if request["write_behind"] and "--write-behind" in run("mkfs.trainfs", "--help").output:
+            options.append("--write-behind")
+        disk = disks.format_disk(disk, "mdt", 0, "", options)
+    serve("mds", [disk], secrets)
+    return {}
+
+
+def put_keys(request: Json, secrets: Json) -> Json:
+    for name in request["names"]:
+        write_text(keys.key_path(request["fsname"], name), secrets["keys"][name])
+    return {}
+
+
+def replica(request: Json, secrets: Json) -> Json:
+    """Makes this host a voting replica, also in place of a member whose disk is gone."""
+    cluster, address = Cluster(request["source"]), replica_address(request["address"])
+    (disk,) = map(disks.inspect, request["disks"]["mds"])
+    is_new = disk["state"] in ("blank", "interrupted")
+    if is_new:
+        for member in cluster.replicas():
+            if member["address"] == address and member["active"]:
+                raise Failure(f"the replica at {address} is serving, but not from {disk['name']}")
+            if member["address"] == address:
+                cluster.run("mds", "remove", address)
+        daemons.remove("mds")
+        disk = disks.format_disk(disk, "mdt", 0, request["fs_uuid"], [f"--fsname={request['fsname']}", "--replica"])
+    serve("mds", [disk], secrets)
+    if is_new or request["join"]:
+        cluster.run("mds", "add", address, seconds=request["wait_seconds"])
+    return {}
+
+
+def servers(request: Json, secrets: Json) -> Json:
+    """Formats new OSTs and starts what is down. An OSS that runs gets its new OSTs in a later restart."""
+    options = [f"--fsname={request['fsname']}", "--mgsnode=" + request["source"].rpartition(":/")[0]]
+    for name, index in request["format"].items():
+        disks.format_disk(disks.inspect(name), "ost", index, request["fs_uuid"], options)
+    for kind in request["start"]:
+        serve(kind, [disks.inspect(name) for name in request["disks"].get(kind, [])], secrets)
+    return {}
+
+
+def restart(request: Json, secrets: Json) -> Json:
+    kind = daemons.kind_of(request["unit"])
+    if request["reconfigure"]:
+        serve(kind, [disks.inspect(name) for name in request["disks"].get(kind, [])], secrets, may_restart=True)
+    else:
+        run(f"trainfs-{kind}", f"--config={daemons.config_of(request['unit'])}", "--check-config")
+        daemons.restart(request["unit"])
+    return {}
+
+
+def mount(request: Json, secrets: Json) -> Json:
+    """Also ends the roles that hold no data, if the inventory has taken them from this host."""
+    if request["remove_manager"]:
+        daemons.remove("manager")
+    if request["mount"] is None:
+        mounts.unmount()
+    for name in request["remove_keys"]:
+        keys.key_path(request["fsname"], name).unlink(missing_ok=True)
+    return {"notes": [] if request["mount"] is None else mounts.mount(request["mount"])}
+
+
+def clients(request: Json, secrets: Json) -> Json:
+    mounts.restart_clients()
+    return {"notes": mounts.record(request["mount"]) if request["record"] else []}
+
+
+def unmount(request: Json, secrets: Json) -> Json:
+    mounts.unmount()
+    return {}
+
+
+def retire(request: Json, secrets: Json) -> Json:
+    """The disks and the packages stay as they are."""
+    for kind in reversed(daemons.INSTANCES):
+        daemons.remove(kind)
+    for name in keys.FILES:
+        keys.key_path(request["fsname"], name).unlink(missing_ok=True)
+    for name in ("host.json", "next-ost-index", "lock"):
+        (STATE_DIR / name).unlink(missing_ok=True)
+    return {}
+
+
+STEPS: dict[str, Callable[[Json, Json], Json]] = {
+    "survey": survey,
+    "install": install,
+    "begin": begin,
+    "keys": put_keys,
+    "replica": replica,
+    "servers": servers,
+    "restart": restart,
+    "mount": mount,
+    "clients": clients,
+    "unmount": unmount,
+    "retire": retire,
+}
+
+
+def main() -> None:
+    module = AnsibleModule(
+        argument_spec={
+            "step": {"required": True, "choices": list(STEPS)},
+            "request": {"required": True, "type": "dict"},
+            "secrets": {"required": True, "type": "dict", "no_log": True},
+        },
+        supports_check_mode=True,  # The action plugin then runs only the survey.
+    )
+    os.umask(0o022)
+    try:
+        module.exit_json(found=STEPS[module.params["step"]](module.params["request"], module.params["secrets"]))
+    except (Failure, OSError) as error:
+        module.fail_json(msg=str(error))
+
+
+if __name__ == "__main__":
+    main()

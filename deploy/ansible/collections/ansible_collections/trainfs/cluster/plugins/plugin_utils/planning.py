@@ -1,0 +1,126 @@
+"""What the plans of all playbooks share. A plan is a pure function of the inventory and of what the hosts report."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from ..module_utils.cluster import bracketed, replica_address
+from ..module_utils.daemons import kind_of
+from ..module_utils.system import Json
+from .inventory import Host, Inventory
+from .package_files import installation, read_offer
+from .report import Messages
+
+
+@dataclass(frozen=True)
+class Observations:
+    surveys: dict[str, Json]  # of the hosts that take part in the run and have responded
+    statuses: dict[str, Json]  # of the MDS hosts that have responded, also outside of --limit
+    errors: dict[str, str]  # of the other MDS hosts
+    is_final: bool = False  # The packages have been installed and the MDSs started.
+
+
+class Planner:
+    def __init__(self, inventory: Inventory, observations: Observations) -> None:
+        inventory.check()
+        self.inventory, self.common = inventory, inventory.common
+        self.surveys, self.statuses, self.is_final = observations.surveys, observations.statuses, observations.is_final
+        self.errors = observations.errors
+        self.hosts = [inventory.host(name) for name in sorted(self.surveys)]
+        self.mistakes, self.notes = inventory.mistakes, Messages()
+        self.plan: Json = {
+            "admin": "",
+            "again": False,  # Whether to install and start what is needed for a second, final plan.
+            "host_steps": {},
+            "admin_steps": {},
+            "refusals": {},
+            "key_sources": [],
+            "reservers": [],
+            "restarts": [],
+        }
+        self.cluster: Json | None = None
+        self.choose_admin([])
+
+    def choose_admin(self, avoided: list[str]) -> None:
+        """Takes the host that knows of the highest OST index."""
+        views = {name: each for name, each in sorted(self.statuses.items()) if each["cluster"] and name not in avoided}
+        if len({each["cluster"]["fs_uuid"] for each in views.values()}) > 1:
+            self.mistakes.add("these hosts reach different file systems of the same name", *views)
+        self.plan["admin"] = max(views, key=lambda name: views[name]["next_index"], default="")
+        self.cluster = views[self.plan["admin"]]["cluster"] if views else None
+
+    def why_no_cluster(self) -> str:
+        reasons = Messages()
+        for name in sorted(self.inventory.members["mds"]):
+            status = self.statuses.get(name, {"error": self.errors.get(name)})
+            reasons.add(status["error"] or "it has no admin key, or no tfs", name)
+        return "; ".join(reasons.lines())
+
+    def on_host(self, step: str, host: Host, what: str, **request: Any) -> None:
+        self.plan["host_steps"].setdefault(step, {})[host.name] = {"what": what, "request": request}
+
+    def on_admin(self, step: str, what: str = "", **request: Any) -> None:
+        """`what` is empty for a step that changes nothing."""
+        self.plan["admin_steps"][step] = {"what": what, "request": request}
+
+    def refuse(self, host: Host, problem: str) -> None:
+        """A client that is out of order fails alone."""
+        if host.is_server:
+            self.mistakes.add(problem, host.name)
+        else:
+            self.plan["refusals"].setdefault(host.name, problem)
+
+    def plan_packages(self, upgrade: bool) -> None:
+        for host in map(self.inventory.host, sorted(self.inventory.names)):
+            if problem := read_offer(host.packages).problem:
+                self.mistakes.add(problem)
+        for host in self.hosts:
+            work = installation(host, self.surveys[host.name]["packages"], upgrade)
+            if isinstance(work, str):
+                self.refuse(host, work)
+            elif work and not self.is_final:
+                names = [f"{name} {version}" for name, version in work["versions"].items()]
+                self.on_host("install", host, f"install {', '.join(names + work['others'])}", **work)
+                self.plan["again"] = True
+
+    def node_name(self, host: Host) -> str:
+        return str(host.oss_config.get("node") or self.surveys.get(host.name, {}).get("hostname", host.name))
+
+    def registered_osts(self, host: Host) -> list[Json]:
+        """The OSTs that the MDS has last seen on this host."""
+        names, node = {bracketed(each) for each in host.address}, self.node_name(host)
+        osts = self.cluster["osts"] if self.cluster else []
+        return [ost for ost in osts if ost["node"] == node or ost["address"].rpartition(":")[0] in names]
+
+    def member(self, host: Host) -> Json | None:
+        names = [replica_address(each) for each in host.address[:1]]
+        replicas: list[Json] = self.cluster["replicas"] if self.cluster else []
+        return next((each for each in replicas if each["address"] in names), None)
+
+    def plan_restarts(self, units: list[tuple[Host, str]], reconfigure: bool) -> None:
+        """In the order of docs/operators/upgrades.md: the MDSs with the leader last, the OSSs, and the rest."""
+
+        def rank(entry: tuple[Host, str]) -> tuple[int, bool, str]:
+            host, kind = entry[0], kind_of(entry[1])
+            leads = kind == "mds" and (self.member(host) or {}).get("role") == "leader"
+            return ("mds", "oss", "manager", "gateway").index(kind), leads, host.name
+
+        for host, unit in sorted(units, key=rank):
+            osts = [ost["index"] for ost in self.registered_osts(host) if not ost["lost"]]
+            self.plan["restarts"].append(
+                {
+                    "host": host.name,
+                    "unit": unit,
+                    "reconfigure": reconfigure,
+                    "osts": osts if kind_of(unit) == "oss" else [],
+                    "is_guarded": kind_of(unit) in ("mds", "oss"),
+                }
+            )
+
+    def finish(self) -> Json:
+        for name, problem in self.plan["refusals"].items():
+            self.notes.add(f"left out: {problem}", name)
+        for name, error in self.errors.items():
+            self.notes.add(error, name)
+        return self.plan

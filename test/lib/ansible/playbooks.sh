@@ -1,0 +1,90 @@
+# shellcheck shell=bash
+# What the tests of deploy/ansible share. Ansible runs on the test host "control", and reaches the others over SSH.
+# shellcheck source=test/packages/lib.sh
+. "$ROOT/test/packages/lib.sh"
+# shellcheck source=test/lib/containers/hosts.sh
+. "$ROOT/test/lib/containers/hosts.sh"
+# shellcheck source=test/lib/ansible/current.sh
+. "$ROOT/test/lib/ansible/current.sh"
+
+inventory=$WORK/inventory.yml
+ansible_playbook=ansible-playbook
+source=store1,store2,store3:/trainfs
+plays=0
+
+# prepare_control PACKAGE_DIRECTORY...: boots the control node. Hosts cannot download, so their system already has
+# what these packages depend on.
+prepare_control() {
+  local needed
+  needed=$(find "$@" -maxdepth 1 -name 'trainfs-*.deb' -exec dpkg-deb --field {} Depends \; |
+    tr , '\n' | sed -E 's/^ *//; s/[ :].*//' | grep -v trainfs | sort -u)
+  # shellcheck disable=SC2086 # One word for each package.
+  bare_system=$(host_system openssh-server python3 python3-torch xfsprogs curl $needed)
+  add_host control "$(host_system ansible-core openssh-client)"
+  boot_host control
+  on control sh -ec 'mkdir -p /root/.ssh; ssh-keygen -q -t ed25519 -N "" -f /root/.ssh/id_ed25519'
+  echo "* $(<"$bare_system/etc/ssh/ssh_host_ed25519_key.pub")" | on control tee /root/.ssh/known_hosts >/dev/null
+  printf 'ConnectTimeout 60\nKexAlgorithms curve25519-sha256\n' | on control tee /root/.ssh/config >/dev/null
+}
+
+# bare_host NAME [DISK...]: boots a host without trainfs that lets the control node in.
+bare_host() {
+  local disk
+  add_host "$1" "$bare_system"
+  for disk in "${@:2}"; do add_disk "$1" "$disk" 1G; done
+  boot_host "$1"
+  on control cat /root/.ssh/id_ed25519.pub | on "$1" install -D -m 600 /dev/stdin /root/.ssh/authorized_keys
+  until_true 60 on "$1" systemctl --quiet is-active ssh
+  ! on "$1" sh -c 'command -v tfs' || fail "$1 is not bare"
+}
+
+# example_cluster PACKAGE_DIRECTORY: the hosts of the example inventory, and that inventory.
+example_cluster() {
+  local name
+  for name in store1 store2 store3; do bare_host "$name" vdb vdc vdd; done
+  for name in gpu1 gpu2; do bare_host "$name"; done
+  sed "s|trainfs_packages: .*|trainfs_packages: $1|" "$ROOT/deploy/ansible/inventory.example.yml" >"$inventory"
+}
+
+# switch_off NAME...: Ansible would need minutes to notice that its open connections are dead.
+switch_off() {
+  on control find /root/.ansible/cp -type s -exec ssh -q -O exit -S {} any \;
+  cut_power "$@"
+}
+
+switch_on() {
+  local name
+  boot_host "$@"
+  for name in "$@"; do until_true 120 on control ssh -q "$name" true; done
+}
+
+# try_play PLAYBOOK [OPTION...]: the output goes to $play_log, with all that -vvv shows.
+try_play() {
+  local status=0 began=$SECONDS
+  play_log=$WORK/play-$((++plays)).log
+  on control env --chdir="$ROOT/deploy/ansible" PYTHONPYCACHEPREFIX=/var/tmp/pycache \
+    "$ansible_playbook" -vvv --diff -i "$inventory" "$@" </dev/null >"$play_log" 2>&1 || status=$?
+  echo "$* ended with status $status after $((SECONDS - began)) s; see $play_log"
+  ! grep -q 'PRIVATE KEY' "$play_log" || fail "a key is in the log"
+  return $status
+}
+play_failures() { grep -A 25 -E '^(fatal|failed|\[?ERROR)' "$play_log" | cut -c 1-400 | tail -n 80; }
+play() { try_play "$@" || fail "$(play_failures)"; }
+play_fails() { ! try_play "$@" || fail "$* has succeeded"; }
+
+# play_said TEXT...: Ansible wraps its lines.
+play_said() {
+  local text
+  tr -s '\n ' ' ' <"$play_log" >"$WORK/play.line"
+  for text in "$@"; do grep -qF -- "$text" "$WORK/play.line" || fail "Ansible did not say '$text': $(play_failures)"; done
+}
+
+changed_nothing() {
+  grep -q ' changed=0 ' "$play_log" || fail "$play_log has no recap"
+  ! grep -E ' changed=[1-9]' "$play_log" || fail "the run has changed something"
+}
+
+# restart_order: the restarts of the last run, as in "mds:store2 oss:store1".
+restart_order() { sed -nE 's/^TASK \[Restart trainfs-([a-z]+)@.* on ([a-z0-9]+)\].*/\1:\2/p' "$play_log" | xargs; }
+
+is_mounted() { [ "$(on "$1" findmnt --noheadings --output FSTYPE /mnt/trainfs)" = fuse.trainfs ]; }
