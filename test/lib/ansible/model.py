@@ -88,7 +88,7 @@ class Model:
             if "oss" in host.roles:
                 index = len(self.cluster["osts"])
                 survey["disks"]["oss"] = [target("/dev/a", "ost", index, f"ost-{name}")]
-                place = {"address": f"{name}:7180", "node": name, "rack": host.rack}
+                place = {"address": name, "node": name, "rack": host.rack}
                 states = {"active": True, "lost": False, "draining": False}
                 self.cluster["osts"].append({"index": index, "uuid": f"ost-{name}", **place, **states})
         self.next_index = dict.fromkeys(self.groups["trainfs_mds"], len(self.cluster["osts"]))

@@ -218,6 +218,11 @@ class RetireTest(PlanTest):
         model.cluster["osts"][0]["draining"] = True
         self.refused(model, "redundancy would fall")
 
+    def test_a_client_with_the_host_name_of_a_server(self):
+        model = self.retiring("c1", "rs1")
+        model.surveys["c1"]["hostname"] = "s4"
+        self.assertNotIn("withdraw", self.plan(model)["admin_steps"])
+
     def test_names(self):
         self.refused(self.retiring("", "r4"), "name the host to retire")
         self.refused(self.retiring("s9", "r4"), "s9 is in no group")

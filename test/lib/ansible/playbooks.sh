@@ -88,3 +88,16 @@ changed_nothing() {
 restart_order() { sed -nE 's/^TASK \[Restart trainfs-([a-z]+)@.* on ([a-z0-9]+)\].*/\1:\2/p' "$play_log" | xargs; }
 
 is_mounted() { [ "$(on "$1" findmnt --noheadings --output FSTYPE /mnt/trainfs)" = fuse.trainfs ]; }
+
+edit() { sed -i "$@" "$inventory"; }
+keys_on() { on "$1" sh -c 'cd /etc/trainfs && ls -- *.key' | xargs; }
+# Prints "INDEX:NODE" for each OST.
+osts() { on gpu1 tfs osts -v | sed -nE 's/^([0-9]+): .* node=([a-z0-9]+).*/\1:\2/p' | xargs; }
+# shellcheck disable=SC2016 # The inner shell expands it.
+data_is_intact() { on "$1" sh -ec 'cd /mnt/trainfs; sha256sum --quiet --check "$0"' "$WORK/sums"; }
+
+# write_data HOST: a file with one copy on every OST, and one with three copies, for data_is_intact.
+write_data() {
+  on "$1" sh -ec 'cd /mnt/trainfs; tfs setstripe --copies 1 -c -1 single; tfs setstripe -c -1 triple
+    head -c 12M /dev/urandom | tee single >triple; sync single triple .; sha256sum single triple' >"$WORK/sums"
+}

@@ -33,7 +33,7 @@ class ActionModule(Action):
                 planner.mistakes.add("it is outside of --limit", *(leaving - expected))
             expected = leaving
         if planner.mistakes:
-            outcome = "No OST has been formatted" if is_final else "Nothing has been changed"
+            outcome = "The run has stopped before its main steps" if is_final else "Nothing has been changed"
             raise Failure(f"{outcome}, because:" + "".join(f"\n  * {line}" for line in planner.mistakes.lines()))
         plan["again"] = plan["again"] and not self._task.check_mode
         if not plan["again"]:

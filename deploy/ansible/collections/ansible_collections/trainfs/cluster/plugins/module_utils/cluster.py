@@ -64,7 +64,9 @@ class Cluster:
             # The tfs of release 0.2.0 takes only a path. The mount is private, and ends with the command.
             script = 'mount -t tmpfs none /mnt && mkdir /mnt/m && mount -t trainfs -o "ro,key=$1" "$2" /mnt/m && '
             script += '{ tfs --key "$1" osts --json /mnt/m; status=$?; umount /mnt/m; exit $status; }'
-            outcome = attempt("unshare", "--mount", "sh", "-c", script, "sh", self.key, self.source)
+            # A mount would wait for the hosts of the source that are not replicas yet.
+            source = ",".join(each["address"] for each in self.replicas()) + f":/{self.fsname}"
+            outcome = attempt("unshare", "--mount", "sh", "-c", script, "sh", self.key, source)
         if outcome.status != 0:
             raise Failure(outcome.reason)
         wanted = ("index", "uuid", "address", "active", "lost", "node", "rack", "draining")

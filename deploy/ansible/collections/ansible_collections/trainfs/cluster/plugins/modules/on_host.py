@@ -129,8 +129,8 @@ def restart(request: Json, secrets: Json) -> Json:
 
 def mount(request: Json, secrets: Json) -> Json:
     """Also ends the roles that hold no data, if the inventory has taken them from this host."""
-    if request["remove_manager"]:
-        daemons.remove("manager")
+    for kind in request["remove"]:
+        daemons.remove(kind)
     if request["mount"] is None:
         mounts.unmount()
     for name in request["remove_keys"]:

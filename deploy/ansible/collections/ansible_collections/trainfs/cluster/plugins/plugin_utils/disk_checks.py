@@ -70,7 +70,7 @@ def check_registered_osts(planner: Planner, found_uuids: set[str]) -> None:
     assert planner.cluster is not None
     source, placed = planner.inventory.source(), set()
     for host in map(planner.inventory.host, sorted(planner.inventory.names)):
-        for ost in planner.registered_osts(host) if host.name in planner.surveys or host.address else ():
+        for ost in planner.registered_osts(host):
             placed.add(ost["index"])
             if host.name not in planner.surveys or ost["lost"]:
                 continue

@@ -17,7 +17,7 @@ from .variables import CLUSTER_VARIABLES, VARIABLES, addresses, plain, toml_text
 
 PREFIX = "trainfs_"
 GROUPS = {"mds": "trainfs_mds", "oss": "trainfs_oss", "manager": "trainfs_managers", "client": "trainfs_clients"}
-METRICS_PORTS = {"mds": 7177, "manager": 7178, "oss": 7179}  # as in the example configurations
+METRICS_PORTS = {"mds": 7169, "manager": 7178, "oss": 7179}  # as in the example configurations
 SIMILARITY_MIN = 0.85
 
 

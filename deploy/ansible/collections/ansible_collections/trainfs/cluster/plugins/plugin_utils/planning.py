@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from ..module_utils.cluster import bracketed, replica_address
+from ..module_utils.cluster import replica_address
 from ..module_utils.daemons import kind_of
 from ..module_utils.system import Json
 from .inventory import Host, Inventory
@@ -27,6 +27,7 @@ class Planner:
         self.inventory, self.common = inventory, inventory.common
         self.surveys, self.statuses, self.is_final = observations.surveys, observations.statuses, observations.is_final
         self.errors = observations.errors
+        self.owners = {each: host.name for host in inventory.with_role("oss") for each in host.address}
         self.hosts = [inventory.host(name) for name in sorted(self.surveys)]
         self.mistakes, self.notes = inventory.mistakes, Messages()
         self.plan: Json = {
@@ -89,9 +90,13 @@ class Planner:
 
     def registered_osts(self, host: Host) -> list[Json]:
         """The OSTs that the MDS has last seen on this host."""
-        names, node = {bracketed(each) for each in host.address}, self.node_name(host)
-        osts = self.cluster["osts"] if self.cluster else []
-        return [ost for ost in osts if ost["node"] == node or ost["address"].rpartition(":")[0] in names]
+        node, found = self.node_name(host), []
+        for ost in self.cluster["osts"] if self.cluster else []:
+            # The name of the node counts only after a change of address, because it need not be unique.
+            owner = self.owners.get(ost["address"].strip("[]"))
+            if owner == host.name or (owner is None and ost["node"] == node):
+                found.append(ost)
+        return found
 
     def member(self, host: Host) -> Json | None:
         names = [replica_address(each) for each in host.address[:1]]

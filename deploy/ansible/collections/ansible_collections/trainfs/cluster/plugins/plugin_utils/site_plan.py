@@ -177,18 +177,20 @@ class SitePlanner(Planner):
 
     def plan_mount(self, host: Host) -> None:
         survey = self.surveys[host.name]
-        found, manager, words = survey["mount"], survey["daemons"]["manager"], []
-        remove_manager = "manager" not in host.roles and manager["configured"] and not manager["foreign"]
+        found, words = survey["mount"], []
+        # check_disks() makes sure that such an OSS has no OST left.
+        ours = [kind for kind, each in survey["daemons"].items() if each["configured"] and not each["foreign"]]
+        remove = [kind for kind in ("oss", "manager") if kind in ours and kind not in host.roles]
         unmount = "client" not in host.roles and bool(found["point"])
         if wanted := host.mount(""):
             words += [f"write {wanted['point']} to /etc/fstab"] * (not found["in_fstab"])
             words += [f"mount {wanted['point']}"] * (not found["mounted"])
             words += [f"check that the MDS accepts {wanted['point']} again"] * bool(found["refusal"])
-        words += ["remove the manager"] * remove_manager + [f"unmount {found['point']}"] * unmount
-        dropped = ["manager"] * remove_manager + ["client"] * unmount
+        words += [f"remove {unit_of(kind)}" for kind in remove] + [f"unmount {found['point']}"] * unmount
+        dropped = ["server" if kind == "oss" else kind for kind in remove] + ["client"] * unmount
         if words:
             keys = [name for name in dropped if name not in needed_keys(host)]
-            self.on_host("mount", host, ", ".join(words), remove_manager=remove_manager, remove_keys=keys)
+            self.on_host("mount", host, ", ".join(words), remove=remove, remove_keys=keys)
 
     def plan_completion(self, indexes: dict[str, dict[str, int]]) -> None:
         osts = {
