@@ -6,7 +6,12 @@
 build_packages debs
 prepare_control "$packages"
 example_cluster "$packages"
-play site.yml
+
+echo "-- a client whose mount would hide files fails alone"
+on gpu2 install -D /dev/null /mnt/trainfs/local
+play_fails site.yml
+play_said "/mnt/trainfs is not empty" "1 of 5 hosts have failed or were unreachable: gpu2"
+on gpu2 rm /mnt/trainfs/local
 write_data gpu1
 
 echo "-- a run is cut off after it has formatted a disk, and the next one leaves that host out"
@@ -35,6 +40,7 @@ play_fails site.yml
 play_said "No new one is created"
 changed_nothing
 switch_on store2 store3
+for name in store2 store3; do await_boot $name && on $name systemctl stop trainfs-mds@mdt0; done
 play site.yml
 expect "$uuid" grep UUID <(on store1 tfs mds status $source)
 

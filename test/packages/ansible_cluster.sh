@@ -62,13 +62,19 @@ for name in store{1..3} gpu2; do expect 2 generation "$name" trainfs.key; done
 switch_on gpu1
 
 echo "-- new settings restart one server at a time, the leader last"
-on store1 tfs mds transfer store2 $source
 edit 's|^    ansible_user.*|&\n    trainfs_mds_config: {evict-after: 90}\n    trainfs_oss_config: {workres: 1}|'
 edit 's|^    ansible_user.*|&\n    trainfs_manager_config: {alert-webhook: ["http://127.0.0.1:9/secret-token"]}|'
 play_fails site.yml
 play_said "store1, store2, store3: trainfs_oss_config:"
 changed_nothing
 edit /workres/d
+switch_off store3
+play_fails site.yml -e trainfs_wait_seconds=3
+play_said "cannot be stopped safely"
+expect "" restart_order
+switch_on store3
+on store1 tfs health --wait 5m $source
+until_true 60 on store1 tfs mds transfer store2 $source
 play site.yml
 expect "mds:store1 mds:store3 mds:store2 manager:store1 manager:store2" restart_order
 on store2 grep -q secret-token /etc/trainfs/manager.toml

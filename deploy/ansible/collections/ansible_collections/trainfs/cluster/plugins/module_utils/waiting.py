@@ -10,7 +10,7 @@ from .cluster import Cluster
 from .disks import target_name
 from .system import Failure, Json
 
-METADATA_FINDINGS = ("no_quorum", "no_leader", "wrong_name", "replica_", "mdt_")
+METADATA_FINDINGS = ("no_quorum", "no_leader", "no_route", "wrong_name", "replica_", "mdt_")
 DATA_FINDINGS = ("no_osts", "ost_down", "ost_unreachable", "disk_failed", "chains_", "rebuild_")
 PROGRESS_FINDINGS = ("chains_rebuilding", "replica_lag")
 STALLED_SECONDS = 120  # to wait while nothing catches up
@@ -62,6 +62,8 @@ def chains_catching_up(chains: list[Json], osts: list[int]) -> list[str]:
 def judge(cluster: Cluster, goal: Json) -> Verdict:
     """`goal["until"]` names the condition. Every one includes that all replicas of the metadata are in step."""
     health, until = cluster.health(), goal["until"]
+    if unchecked := [each for each in health.get("unchecked", ()) if each["check"] in ("targets", "replicas")]:
+        return Verdict(problems(health) + [f"{each['check']} not checked: {each['reason']}" for each in unchecked])
     is_progressing = any(each["kind"] in PROGRESS_FINDINGS for each in health["findings"])
     excepted = tuple(goal.get("except_replicas", ()))
     if until == "healthy":
