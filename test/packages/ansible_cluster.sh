@@ -84,7 +84,7 @@ on store2 grep -q secret-token /etc/trainfs/manager.toml
 echo "-- all hosts lose power, and boot in reverse order"
 switch_off store{1..3} gpu{1,2}
 boot_host gpu2 gpu1
-has_tried() { on "$1" tfs client status | grep -q waiting; }
+has_tried() { grep -q "cannot reach an MDS" <(on "$1" tfs client status 2>&1); }
 for name in gpu2 gpu1; do until_true 120 has_tried $name; done
 for name in store{3..1}; do boot_host "$name"; done
 for name in gpu1 gpu2; do until_true 180 is_mounted $name; done
