@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from plugins.module_utils import cluster, disks, mounts, system, waiting
+from plugins.module_utils import cluster, daemons, disks, mounts, system, waiting
 from plugins.plugin_utils.inventory import Host
 from plugins.plugin_utils.package_files import installation
 from plugins.plugin_utils.variables import settings_of, toml_text
@@ -32,7 +32,70 @@ class HostTest(unittest.TestCase):
                 state["targets"] = {} if done is None else {"OST0003": {"disk": str(disk), "done": done}}
             self.assertEqual(disks.inspect(str(disk))["state"], wanted)
         with self.assertRaisesRegex(system.Failure, "it was not formatted"):
-            disks.format_disk(disks.inspect(str(disk)), "ost", 4, "fs", [])
+            disks.format_disk(disks.inspect(str(disk)), "trainfs", "ost", 4, "fs", [])
+
+    def patch(self, module, **values):
+        self.enterContext(mock.patch.multiple(module, **values))
+
+    def test_a_device_that_cannot_be_read_is_not_formatted_again(self):
+        for label, status, is_repeated in (
+            ("trai", disks.ABSENT_STATUS, True),
+            ("othe", disks.ABSENT_STATUS, False),
+            ("trai", 1, False),
+            ("trai", None, False),
+        ):
+            probe = system.Outcome("blkid", 0, f"LABEL={label}-OST0003\nTYPE=xfs\n", "")
+            self.patch(disks, attempt=mock.Mock(side_effect=[probe, system.Outcome("mount", status, "", "")]))
+            if is_repeated:
+                self.assertEqual(disks.inspect_device("a", "", {"OST0003": "trainfs"}), {"state": "interrupted"})
+            else:
+                with self.assertRaisesRegex(system.Failure, "cannot be read"):
+                    disks.inspect_device("a", "", {"OST0003": "trainfs"})
+
+    def test_a_directory_needs_its_disk(self):
+        table = [system.Mount("", "/", "/", "xfs", "")]
+        self.patch(disks, FSTAB=self.work / "fstab", HIDDEN_FROM_UNITS=(), mount_table=lambda: table)
+        disk = self.work.resolve() / "ost"
+        disk.mkdir()
+        self.assertIn("on the root file system", disks.inspect(str(disk))["problem"])
+        table.append(system.Mount("", "/", str(disk.parent), "xfs", ""))
+        self.assertEqual(disks.inspect(str(disk))["state"], "blank")
+        disks.FSTAB.write_text(f"/dev/a {disk}/ xfs nofail\n")
+        self.assertIn("is not mounted", disks.inspect(str(disk))["problem"])
+        table.append(system.Mount("", "/", str(disk), "xfs", ""))
+        self.assertEqual(disks.inspect(str(disk))["state"], "blank")
+
+    def test_a_configuration_names_its_file_system_and_targets(self):
+        self.patch(daemons, CONFIG_DIR=self.work, attempt=mock.Mock())
+        self.assertEqual(daemons.configured_osts([]), [])
+        (self.work / "oss0.toml").write_text(daemons.config_text("ab", "oss", "", ["UUID=1", "UUID=2"]))
+        self.assertEqual([daemons.describe(name, "oss", None)["foreign"] for name in ("ab", "a")], [False, True])
+        (self.work / "trainfs-target.toml").write_text('kind = "ost"\nfsname = "ab"\nindex = 3\nuuid = "3"\n')
+        (self.work / "x.toml").write_text(f"targets=[\n '{self.work}', # \"UUID=4\"]\n '{self.work}/gone',\n]\n")
+        self.assertEqual(daemons.configured_osts(["trainfs-oss@x.service"]), ["1", "2", "3", ""])
+
+    def test_each_file_system_has_its_own_mount(self):
+        self.patch(mounts, FSTAB=self.work / "fstab", run=mock.Mock(), attempt=mock.Mock(), refusal=lambda *_: "")
+        self.patch(mounts, mount_at=lambda point: system.Mount("", "/", point, "fuse.trainfs", ""), clients=list)
+        mounts.attempt.return_value.status = 0
+        for name in "ab":
+            mounts.mount(name, {"source": f"s:/{name}", "point": f"/mnt/{name}", "options": []})
+        self.assertEqual(mounts.describe("a", None)["sources"], ["s:/a", "s:/b"])
+        mounts.unmount("b")
+        self.assertEqual(mounts.describe("a", None), {"point": "/mnt/a", "sources": ["s:/a"], "replaced": False})
+
+    def test_a_client_is_old_unless_it_says_otherwise(self):
+        for outcome, program, wanted in (
+            ("running", "same", False),
+            ("waiting", None, False),
+            ("unresponsive", None, True),
+        ):
+            self.patch(mounts, clients=mock.Mock(return_value=[{"outcome": outcome, "installed_program": program}]))
+            self.assertEqual(mounts.describe("a", None)["replaced"], wanted)
+
+    def test_a_missing_key_of_the_operator(self):
+        host = Host("c", {"client"}, mountpoint=f"{self.work}/m", mount_options=[f"key={self.work}/alice.key"])
+        self.assertIn("alice.key, which does not exist", mounts.problem_of(host.mount("s:/trainfs"), None))
 
     def test_fstab_keeps_other_lines(self):
         others = "# a /mnt/t trainfs\n/dev/a /mnt/t2 xfs defaults 0 0\n"

@@ -42,7 +42,8 @@ class Model:
 
     def survey_bare(self, name):
         programs = ["trainfs-tools", "trainfs-client", "trainfs-server"]
-        daemon = {"configured": False, "foreign": False, "current": False, "enabled": False, "problem": ""}
+        daemon = {**dict.fromkeys(("configured", "foreign", "of_another", "current", "enabled"), False), "problem": ""}
+        unknown = dict.fromkeys(("replaced", "mounted", "in_fstab", "refusal", "in_doubt"))
         self.surveys[name] = {
             "hostname": name,
             "unresolved": [],
@@ -51,8 +52,9 @@ class Model:
             "formatted": {},
             "daemons": {kind: dict(daemon) for kind in INSTANCES},
             "units": {},
+            "configured_osts": [],
             "keys": {},
-            "mount": {"point": "", "sources": [], **dict.fromkeys(("replaced", "mounted", "in_fstab", "refusal"))},
+            "mount": {"point": "", "sources": [], **unknown},
         }
         self.next_index.pop(name, None)
 
@@ -60,6 +62,14 @@ class Model:
         self.groups["trainfs_oss"].append(name)
         self.variables[name] = {"trainfs_osts": ["/dev/a"], "trainfs_rack": rack}
         self.survey_bare(name)
+
+    def make_client(self, name):
+        """Takes all other roles from the host, in the inventory only."""
+        for members in self.groups.values():
+            members[:] = [each for each in members if each != name]
+        self.groups["trainfs_clients"].append(name)
+        self.variables[name] = {key: value for key, value in self.variables[name].items() if key == "trainfs_retire"}
+        self.surveys[name]["disks"] = {}
 
     def deploy(self):
         """As site.yml leaves it, with s1 as the leader."""
@@ -88,6 +98,7 @@ class Model:
             if "oss" in host.roles:
                 index = len(self.cluster["osts"])
                 survey["disks"]["oss"] = [target("/dev/a", "ost", index, f"ost-{name}")]
+                survey["configured_osts"] = [f"ost-{name}"]
                 place = {"address": name, "node": name, "rack": host.rack}
                 states = {"active": True, "lost": False, "draining": False}
                 self.cluster["osts"].append({"index": index, "uuid": f"ost-{name}", **place, **states})

@@ -2,9 +2,10 @@
 
 import unittest
 
+from plugins.module_utils.system import Failure
 from plugins.plugin_utils.retire_plan import RetirePlanner
 from plugins.plugin_utils.site_plan import SitePlanner
-from plugins.plugin_utils.upgrade_plan import UpgradePlanner
+from plugins.plugin_utils.upgrade_plan import UpgradePlanner, require_all_upgraded
 
 from model import Model, blank, key, target
 
@@ -154,7 +155,72 @@ class DiskTest(PlanTest):
         self.refused(model, "s2: /dev/m is empty, but this host serves", "s3:7171 is a replica")
 
 
+class RemovalTest(PlanTest):
+    def former_oss(self):
+        """The MDS knows s4 by another address and name than the inventory does."""
+        model = Model()
+        model.add_oss("s4")
+        model.deploy().make_client("s4")
+        model.cluster["osts"][3].update(address="10.0.0.4", node="other")
+        for variables in model.variables.values():
+            variables["trainfs_retire"] = "s4"
+        return model
+
+    def test_an_oss_is_known_by_its_targets(self):
+        model = self.former_oss()
+        self.refused(model, "s4: OST 3 is on none of the disks")
+        self.assertEqual(model.plan(RetirePlanner)[0]["admin_steps"]["withdraw"]["request"]["osts"], [3])
+        model.surveys["s4"]["units"]["trainfs-oss@oss0.service"] = True
+        self.assertEqual(model.plan(UpgradePlanner)[0]["restarts"][0]["osts"], [3])
+        model.surveys["s4"]["configured_osts"] = [""]
+        for planner in (SitePlanner, RetirePlanner):
+            self.assertIn("may be OST 3", model.plan(planner)[1])
+        self.assertIn("serves no known OST", model.plan(UpgradePlanner)[1])
+        model.cluster["osts"][3]["lost"] = True
+        self.assertEqual(self.steps(model, "mount")["s4"], {"remove": ["oss"], "remove_keys": ["server"]})
+
+    def test_the_servers_of_another_file_system_stay(self):
+        model = self.former_oss()
+        del model.cluster["osts"][3]
+        model.surveys["s4"]["daemons"]["oss"].update(foreign=True, of_another=True)
+        model.surveys["s4"]["units"]["trainfs-oss@oss0.service"] = True
+        self.assertEqual(self.steps(model, "mount")["s4"], {"remove": [], "remove_keys": []})
+        self.assertIn("is not from this inventory", model.plan(RetirePlanner)[1])
+        self.assertIn("belongs to another file system", model.plan(UpgradePlanner)[1])
+        model.surveys["s1"]["daemons"]["oss"].update(foreign=True, of_another=True)
+        self.refused(model, "s1: /etc/trainfs/oss0.toml belongs to another file system")
+
+    def test_also_if_it_has_the_same_name(self):
+        model = self.former_oss()
+        del model.cluster["osts"][3]
+        model.surveys["s4"]["keys"]["server"].update(id="other", authority="other")
+        for planner in (SitePlanner, RetirePlanner):
+            self.assertIn("trainfs.server.key is not a key of this file system", model.plan(planner)[1])
+
+    def test_a_former_mds_loses_its_keys(self):
+        model = Model()
+        model.groups["trainfs_mds"].append("c1")
+        model.variables["c1"]["trainfs_mdt"] = "/dev/m"
+        model.deploy().make_client("c1")
+        self.refused(model, "c1:7171 is a replica")
+        del model.cluster["replicas"][3]
+        wanted = {"remove": ["manager", "mds"], "remove_keys": ["admin", "manager", "server"]}
+        self.assertEqual(self.steps(model, "mount"), {"c1": wanted})
+
+    def test_a_mount_that_does_not_respond_is_checked(self):
+        model = Model().deploy()
+        model.surveys["c1"]["mount"]["in_doubt"] = True
+        self.assertEqual(list(self.steps(model, "mount")), ["c1"])
+
+
 class KeyTest(PlanTest):
+    def test_a_client_with_its_own_key_gets_no_other(self):
+        model = Model().deploy()
+        for name, file in (("c1", "alice.key"), ("c2", "trainfs.key")):
+            model.variables[name]["trainfs_mount_options"] = [f"key=/etc/trainfs/{file}"]
+            model.survey_bare(name)
+        self.assertEqual(self.steps(model, "keys"), {"c2": {"names": ["client"]}})
+
     def rotated(self):
         model = Model().deploy()
         model.cluster["keys"][2]["generation"] = 2
@@ -183,6 +249,11 @@ class KeyTest(PlanTest):
 
 class UpgradeTest(PlanTest):
     planner = UpgradePlanner
+
+    def test_the_level_waits_for_all_hosts(self):
+        require_all_upgraded({"s1", "c1"}, {"s1", "c1"})
+        with self.assertRaisesRegex(Failure, "--limit: c1"):
+            require_all_upgraded({"s1", "c1"}, {"s1"})
 
     def test_order(self):
         model = Model().deploy()

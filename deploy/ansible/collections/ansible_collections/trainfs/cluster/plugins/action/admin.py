@@ -7,6 +7,7 @@ from typing import Any
 from ..module_utils.system import Json
 from ..plugin_utils.actions import SKIPPED, Action, changed, warn
 from ..plugin_utils.disk_checks import is_new
+from ..plugin_utils.upgrade_plan import require_all_upgraded
 from ..plugin_utils.variables import plain
 
 WAITS = ("precheck", "verify", "may_stop", "is_back")
@@ -43,6 +44,8 @@ class ActionModule(Action):
             is_due = server["is_guarded"] and server["host"] in self.live_hosts()
             return {"what": "", "request": {"until": step, "osts": server["osts"]}} if is_due else None
         work: Json | None = plain(self.plan["admin_steps"].get(step))
+        if work and step == "level" and work["request"]["raises"]:
+            require_all_upgraded(self.inventory.names, self.live_hosts())
         if work and step == "complete":
             by_host, live = work["request"].pop("osts_by_host"), self.live_hosts()
             work["request"]["osts"] = [index for host in live & set(by_host) for index in by_host[host]]

@@ -30,7 +30,9 @@ class ActionModule(Action):
         if purpose == "retire":
             leaving = set(self.inventory.common.retire) & self.inventory.names
             if leaving - expected:
-                planner.mistakes.add("it is outside of --limit", *(leaving - expected))
+                planner.mistakes.add(
+                    "it is outside of --limit, or trainfs_retire was not given with -e", *(leaving - expected)
+                )
             expected = leaving
         if planner.mistakes:
             outcome = "The run has stopped before its main steps" if is_final else "Nothing has been changed"

@@ -8,12 +8,12 @@ import re
 import tempfile
 from pathlib import Path
 
-from .disks import release_devices
+from .disks import inspect, release_devices
 from .system import CONFIG_DIR, Failure, Json, attempt, is_installed, read_text, run, write_text
 
 INSTANCES = {"mds": "mdt0", "oss": "oss0", "manager": "manager"}  # as in the manual
 TARGET_KEYS = {"mds": "target", "oss": "targets"}
-MARK = "# Ansible overwrites this file. Change the inventory instead."
+MARK_START = "# Ansible overwrites this file for the file system "
 # A file here says that a unit has not been restarted since its configuration changed. A reboot does both.
 PENDING_RESTARTS = Path("/run/trainfs-ansible")
 RESTART_SECONDS = 900  # more than the units allow for a stop and a start
@@ -31,14 +31,32 @@ def config_of(unit: str) -> Path:
     return CONFIG_DIR / (unit.partition("@")[2].removesuffix(".service") + ".toml")
 
 
-def config_text(kind: str, settings: str, targets: list[str]) -> str:
+def mark(fsname: str) -> str:
+    return f"{MARK_START}{fsname}. Change the inventory instead."
+
+
+def config_text(fsname: str, kind: str, settings: str, targets: list[str]) -> str:
     named = f"{TARGET_KEYS[kind]} = {json.dumps(targets, ensure_ascii=False)}\n" if kind in TARGET_KEYS else ""
-    return f"{MARK}\n{named}{settings}"
+    return f"{mark(fsname)}\n{named}{settings}"
 
 
-def configured_targets(kind: str) -> list[str]:
-    found = re.search(r"^targets? = (\[.*\])$", read_text(config_of(unit_of(kind))), re.MULTILINE)
-    return re.findall(r'"([^"]+)"', found[1]) if found else []
+def configured_targets(unit: str) -> list[str]:
+    """Also reads a file that was written by hand. Python 3.9 has no parser for TOML."""
+    item = r""""([^"\n]*)"|'([^'\n]*)'|#.*\n"""
+    found = re.search(rf"^[ \t]*targets? *= *\[((?:{item}|[\s,])*)\]", read_text(config_of(unit)), re.MULTILINE)
+    return [first or second for first, second in re.findall(item, found[1]) if first or second] if found else []
+
+
+def configured_osts(running: list[str]) -> list[str]:
+    """The UUIDs of the targets that the OSSs of this host are set to serve. One that cannot be read is ""."""
+    uuids = []
+    for unit in sorted({unit_of("oss"), *(each for each in running if kind_of(each) == "oss")}):
+        names = configured_targets(unit)
+        if not names and (unit in running or config_of(unit).exists()):
+            uuids.append("")
+        for name in names:
+            uuids.append(name.removeprefix("UUID=") if name.startswith("UUID=") else inspect(name).get("uuid", ""))
+    return uuids
 
 
 def config_problem(kind: str, text: str) -> str:
@@ -68,14 +86,15 @@ def running_units() -> dict[str, bool]:
     return units
 
 
-def describe(kind: str, text: str | None) -> Json:
+def describe(fsname: str, kind: str, text: str | None) -> Json:
     """Compares the host with the wanted configuration, which is None if the host does not have this role."""
     unit = unit_of(kind)
     present = read_text(config_of(unit))
     is_current = present == text and not (PENDING_RESTARTS / unit).exists()
     return {
         "configured": bool(present),
-        "foreign": bool(present) and MARK not in present,
+        "foreign": bool(present) and mark(fsname) not in present,
+        "of_another": MARK_START in present and mark(fsname) not in present,
         "current": is_current,
         "enabled": bool(present) and attempt("systemctl", "is-enabled", unit).output.strip() == "enabled",
         "problem": "" if text is None or present == text else config_problem(kind, text),
@@ -96,13 +115,13 @@ def serve(kind: str, text: str, may_restart: bool) -> None:
     if may_restart or unit not in running_units():
         if problem := config_problem(kind, text):
             raise Failure(f"trainfs_{kind}_config: {problem}")
-        former = configured_targets(kind)
+        former = configured_targets(unit)
         write_text(PENDING_RESTARTS / unit, "")
         # A server that does not run as root must be able to read its file. Only that of the manager has secrets.
         write_text(config_of(unit), text, 0o600 if kind == "manager" else 0o644)
         run("systemctl", "enable", unit)
         restart(unit)
-        release_devices(sorted(set(former) - set(configured_targets(kind))))
+        release_devices(sorted(set(former) - set(configured_targets(unit))))
     else:
         run("systemctl", "enable", unit)
 
@@ -111,5 +130,5 @@ def remove(kind: str) -> None:
     unit = unit_of(kind)
     if config_of(unit).exists():
         run("systemctl", "disable", "--now", unit, seconds=RESTART_SECONDS)
-        release_devices(configured_targets(kind))
+        release_devices(configured_targets(unit))
         config_of(unit).unlink()

@@ -9,13 +9,26 @@ import stat
 import time
 from pathlib import Path
 
-from .system import Failure, Json, attempt, changed_state, is_installed, load_state, mount_table, read_text, run
+from .system import (
+    FSTAB,
+    Failure,
+    Json,
+    attempt,
+    changed_state,
+    fields_of,
+    is_installed,
+    load_state,
+    mount_table,
+    read_text,
+    run,
+)
 
 TARGET_FILE = "trainfs-target.toml"
 DEVICE_MOUNTS = Path("/run/trainfs-targets")
 DEVICE_BYTES_MIN = 300 << 20
 HIDDEN_FROM_UNITS = ("/tmp", "/var/tmp", "/usr", "/etc", "/boot", "/dev", "/run")
 SAMPLE_BYTES = 64 << 10
+ABSENT_STATUS = 77
 
 
 def target_name(kind: str, index: int) -> str:
@@ -24,7 +37,8 @@ def target_name(kind: str, index: int) -> str:
 
 def inspect(name: str) -> Json:
     """Changes nothing. `state` is blank, interrupted (our own unfinished format), target or unusable."""
-    unfinished = [key for key, entry in load_state()["targets"].items() if entry["disk"] == name and not entry["done"]]
+    entries = load_state()["targets"].items()
+    unfinished = {key: entry.get("fsname", "") for key, entry in entries if entry["disk"] == name and not entry["done"]}
     disk: Json = {"name": name, "identity": name, "wwid": "", "is_device": False}
     try:
         status = os.stat(name)
@@ -75,21 +89,36 @@ def inspect_directory(path: Path, may_be_interrupted: bool) -> Json:
         raise Failure(f"is not empty: it contains {entries[0]!r}")
     if any(path.is_relative_to(hidden) for hidden in HIDDEN_FROM_UNITS):
         raise Failure("is in a place that the servers cannot write to; use a directory below /srv or /data")
+    require_mounted(path)
     return {"state": "blank"}
 
 
-def inspect_device(name: str, number: str, unfinished: list[str]) -> Json:
+def require_mounted(path: Path) -> None:
+    """The mount point of a disk that is missing is an empty directory too."""
+    mounted = {mount.point for mount in mount_table() if path.is_relative_to(mount.point)}
+    for fields in map(fields_of, read_text(FSTAB).splitlines()):
+        if not fields or not fields[1].startswith("/") or fields[2] in ("trainfs", "fuse.trainfs"):
+            continue
+        point = os.path.realpath(fields[1])
+        if point != "/" and path.is_relative_to(point) and point not in mounted:
+            raise Failure(f"is empty, and {point} of {FSTAB} is not mounted; mount it")
+    if mounted <= {"/"}:
+        raise Failure("is empty, and on the root file system; mount its disk")
+
+
+def inspect_device(name: str, number: str, unfinished: dict[str, str]) -> Json:
     points = [mount.point for mount in mount_table() if mount.device == number and mount.root == "/"]
     probe = attempt("blkid", "-p", "-o", "export", name)
     if probe.status not in (0, 2):
         raise Failure(f"cannot be examined: {probe.reason}")
     signature = dict(re.findall(r"^(\w+)=(.*)$", probe.output, re.MULTILINE))
-    label = re.search(r"-((?:OST|MDT)[0-9a-f]{4})$", signature.get("LABEL", ""))
+    label = re.search(r"^(.+)-((?:OST|MDT)[0-9a-f]{4})$", signature.get("LABEL", ""))
     if label and signature.get("TYPE") in ("xfs", "ext4"):
         text = read_text(Path(points[0], TARGET_FILE)) if points else read_unmounted_target(name, signature["TYPE"])
         if text:
             return parse_target(text)
-        if label[1] in unfinished and not points:
+        # The label has room only for the start of the name.
+        if text is None and unfinished.get(label[2], "").startswith(label[1]):
             return {"state": "interrupted"}
         raise Failure(f"holds the trainfs target {signature['LABEL']}, whose {TARGET_FILE} cannot be read")
     if points:
@@ -104,11 +133,16 @@ def inspect_device(name: str, number: str, unfinished: list[str]) -> Json:
     return {"state": "blank"}
 
 
-def read_unmounted_target(device: str, file_system: str) -> str:
-    """Mounts in a private namespace and without replaying the journal, so that nothing is written or left behind."""
+def read_unmounted_target(device: str, file_system: str) -> str | None:
+    """Returns None if the file is certainly absent, and "" if it cannot be read.
+
+    Mounts in a private namespace and without replaying the journal, so that nothing is written or left behind.
+    """
     options = "ro,norecovery,nodev,nosuid" + (",nouuid" if file_system == "xfs" else "")
-    script = 'mount -t "$1" -o "$2" "$3" /mnt && head -c 65536 "/mnt/$4"'
-    return attempt("unshare", "--mount", "sh", "-c", script, "sh", file_system, options, device, TARGET_FILE).output
+    script = 'mount -t "$1" -o "$2" "$3" /mnt && names=$(ls -A /mnt) || exit 1; '
+    script += f'echo "$names" | grep -qxF "$4" || exit {ABSENT_STATUS}; head -c 65536 "/mnt/$4"'
+    outcome = attempt("unshare", "--mount", "sh", "-c", script, "sh", file_system, options, device, TARGET_FILE)
+    return None if outcome.status == ABSENT_STATUS else outcome.output
 
 
 def require_zeros(device: str) -> None:
@@ -138,12 +172,14 @@ def reference(disk: Json) -> str:
     return f"UUID={disk['uuid']}" if disk["is_device"] else str(disk["name"])
 
 
-def format_disk(disk: Json, kind: str, index: int, fs_uuid: str, options: list[str]) -> Json:
+def format_disk(disk: Json, fsname: str, kind: str, index: int, fs_uuid: str, options: list[str]) -> Json:
     """The note in the state lets a later run tell an interrupted format, and an unregistered target, from others."""
     if disk["state"] not in ("blank", "interrupted"):
         raise Failure(f"{disk['name']} {disk.get('problem', 'has been formatted meanwhile')}; it was not formatted")
     with changed_state() as state:
-        state["targets"][target_name(kind, index)] = {"disk": disk["name"], "fs_uuid": fs_uuid, "done": False}
+        entry = {"disk": disk["name"], "fsname": fsname, "fs_uuid": fs_uuid, "done": False}
+        state["targets"][target_name(kind, index)] = entry
+    options = [f"--fsname={fsname}", *options]
     again = ["--reformat"] if disk["state"] == "interrupted" else []
     run("mkfs.trainfs", "--quiet", f"--{kind}", f"--index={index}", *options, *again, disk["name"], seconds=3600)
     return inspect(disk["name"])

@@ -4,24 +4,23 @@ from __future__ import annotations
 
 import os
 import time
-from pathlib import Path
 
 from .system import (
+    FSTAB,
     Failure,
     Json,
     Mount,
     attempt,
     changed_state,
+    fields_of,
     is_installed,
     load_state,
     mount_table,
     read_text,
     run,
-    unescape,
     write_text,
 )
 
-FSTAB = Path("/etc/fstab")
 TYPES = ("trainfs", "fuse.trainfs")
 OPTIONS = ["_netdev", "nofail", "noatime"]
 # With these, a node that boots first waits for the servers. The mount helper of release 0.2.0 refuses bg.
@@ -29,9 +28,12 @@ NEWER_OPTIONS = ["bg", "x-systemd.mount-timeout=infinity"]
 COVER = "trainfs-not-mounted"  # The helper puts it on a mount point while it waits.
 
 
-def fields_of(line: str) -> list[str]:
-    fields = line.split()
-    return [unescape(field) for field in fields] if len(fields) >= 3 and not fields[0].startswith("#") else []
+def recorded_point(fsname: str) -> str:
+    return str(load_state()["mountpoints"].get(fsname, ""))
+
+
+def key_option(options: list[str]) -> str:
+    return next((each.removeprefix("key=") for each in reversed(options) if each.startswith("key=")), "")
 
 
 def is_line_for(line: str, point: str) -> bool:
@@ -90,26 +92,31 @@ def problem_of(wanted: Json, mount: Mount | None) -> str:
         return f"the mount point {point} is not a directory"
     if not mount and os.path.isdir(point) and os.listdir(point):
         return f"the mount point {point} is not empty, and a mount would hide its files; move them away"
+    if wanted["own_key"] and not os.path.isfile(wanted["own_key"]):
+        return f"trainfs_mount_options names the key {wanted['own_key']}, which does not exist; install it first"
     if not os.path.exists("/dev/fuse"):
         return "there is no /dev/fuse; run 'modprobe fuse'"
     return ""
 
 
-def describe(wanted: Json | None) -> Json:
+def describe(fsname: str, wanted: Json | None) -> Json:
     """Compares the host with the wanted mount, which is None if the host is not a client."""
     statuses, fstab = clients(), read_text(FSTAB)
     found = {
-        "point": load_state()["mountpoint"],
+        "point": recorded_point(fsname),
         "sources": [fields[0] for fields in map(fields_of, fstab.splitlines()) if fields and fields[2] in TYPES],
-        "replaced": any(each.get("installed_program") == "replaced" for each in statuses),
+        # A client that does not name its program can be an old one.
+        "replaced": any(each.get("installed_program") != "same" and each["outcome"] != "waiting" for each in statuses),
     }
     if wanted is not None:
         mount = mount_at(wanted["point"])
+        outcomes = {each["outcome"] for each in statuses if each["mounted_on"] == wanted["point"]}
         has_options = bool(wanted["options"]) and is_installed("mount.trainfs")
         found.update(
             problem=problem_of(wanted, mount),
             options_problem=refusal(wanted["source"], wanted["options"]) if has_options else "",
             mounted=mount is not None and not is_dead(mount, statuses),
+            in_doubt=bool(outcomes - {"running", "waiting", "dead"}),
             refusal=next((each.get("refusal") for each in statuses if each["mounted_on"] == wanted["point"]), None),
             in_fstab=fstab_line(wanted) in fstab.splitlines() and found["point"] == wanted["point"],
         )
@@ -129,10 +136,10 @@ def mount_unit(point: str) -> str:
     return run("systemd-escape", "--path", "--suffix=mount", os.path.realpath(point)).output.strip()
 
 
-def record(wanted: Json) -> list[str]:
+def record(fsname: str, wanted: Json) -> list[str]:
     """Writes the line of fstab. Returns warnings."""
     with changed_state() as state:
-        state["mountpoint"] = wanted["point"]
+        state["mountpoints"][fsname] = wanted["point"]
     line = fstab_line(wanted)
     former = [fields_of(each)[3:4] for each in read_text(FSTAB).splitlines() if is_line_for(each, wanted["point"])]
     edit_fstab(wanted["point"], line)
@@ -142,18 +149,18 @@ def record(wanted: Json) -> list[str]:
     return []
 
 
-def mount(wanted: Json) -> list[str]:
+def mount(fsname: str, wanted: Json) -> list[str]:
     """Mounts through systemd, so that the client does not belong to this SSH session. Returns warnings."""
     point = wanted["point"]
-    if load_state()["mountpoint"] != point:
-        unmount()
+    if recorded_point(fsname) != point:
+        unmount(fsname)
     present = mount_at(point)
     if present and is_dead(present, clients()):
         run("umount", "--lazy", point)
         present = None
     if not present:
         os.makedirs(point, mode=0o755, exist_ok=True)
-    warnings = record(wanted)
+    warnings = record(fsname, wanted)
     if not present:
         unit = mount_unit(point)
         attempt("systemctl", "restart", unit)
@@ -169,9 +176,9 @@ def mount(wanted: Json) -> list[str]:
     return warnings
 
 
-def unmount() -> None:
+def unmount(fsname: str) -> None:
     """Undoes mount(). It fails, and changes nothing, while a job uses the mount."""
-    point = load_state()["mountpoint"]
+    point = recorded_point(fsname)
     if not point:
         return
     present = mount_at(point)
@@ -180,7 +187,7 @@ def unmount() -> None:
     attempt("systemctl", "stop", mount_unit(point))  # It may still be waiting for the servers.
     edit_fstab(point, "")
     with changed_state() as state:
-        state["mountpoint"] = ""
+        del state["mountpoints"][fsname]
 
 
 def restart_clients() -> None:

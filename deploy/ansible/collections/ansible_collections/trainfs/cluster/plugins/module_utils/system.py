@@ -17,6 +17,7 @@ from typing import Any
 Json = dict[str, Any]
 
 CONFIG_DIR = Path("/etc/trainfs")
+FSTAB = Path("/etc/fstab")
 STATE_DIR = Path("/var/lib/trainfs-ansible")
 SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 MESSAGE_CHARACTERS_MAX = 2000
@@ -111,10 +112,10 @@ def write_text(path: Path, text: str, mode: int = 0o600) -> None:
 
 
 def load_state() -> Json:
-    """`targets` has what the playbooks have formatted here, and `mountpoint` what they have added to fstab."""
+    """`targets` has what the playbooks have formatted here, and `mountpoints` each fsname's line in fstab."""
     path = STATE_DIR / "host.json"
     try:
-        return {"targets": {}, "mountpoint": "", **json.loads(read_text(path) or "{}")}
+        return {"targets": {}, "mountpoints": {}, **json.loads(read_text(path) or "{}")}
     except ValueError as error:
         raise Failure(f"{path} is corrupt ({error}); remove it") from None
 
@@ -139,6 +140,12 @@ class Mount:
 def unescape(field: str) -> str:
     """Decodes a field of fstab or mountinfo."""
     return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), field)
+
+
+def fields_of(line: str) -> list[str]:
+    """Of a line of fstab. A comment has none."""
+    fields = line.split()
+    return [unescape(field) for field in fields] if len(fields) >= 3 and not fields[0].startswith("#") else []
 
 
 def mount_table() -> list[Mount]:

@@ -11,7 +11,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import daemons, disks, keys, mounts, packages
 from ..module_utils.cluster import Cluster, replica_address
-from ..module_utils.system import STATE_DIR, Failure, Json, load_state, run, write_text
+from ..module_utils.system import STATE_DIR, Failure, Json, changed_state, load_state, run, write_text
 
 
 def target_references(found: list[Json]) -> list[str]:
@@ -32,8 +32,9 @@ def survey(request: Json, secrets: Json) -> Json:
             own = found.get(kind, [])
             targets = target_references([disk for disk in own if disk["state"] == "target"])
             targets += [disk["name"] for disk in own if disk["state"] != "target"]
-            text = daemons.config_text(kind, secrets["settings"][kind], targets)
-        described[kind] = daemons.describe(kind, text)
+            text = daemons.config_text(request["fsname"], kind, secrets["settings"][kind], targets)
+        described[kind] = daemons.describe(request["fsname"], kind, text)
+    units = daemons.running_units()
     return {
         "hostname": socket.gethostname(),
         "unresolved": [address for address in request["addresses"] if not resolves(address)],
@@ -41,9 +42,10 @@ def survey(request: Json, secrets: Json) -> Json:
         "disks": found,
         "formatted": load_state()["targets"],
         "daemons": described,
-        "units": daemons.running_units(),
+        "units": units,
+        "configured_osts": daemons.configured_osts(list(units)),
         "keys": keys.describe(request["fsname"]),
-        "mount": mounts.describe(request["mount"]),
+        "mount": mounts.describe(request["fsname"], request["mount"]),
     }
 
 
@@ -59,26 +61,28 @@ def install(request: Json, secrets: Json) -> Json:
     return {}
 
 
-def serve(kind: str, found: list[Json], secrets: Json, may_restart: bool = False) -> None:
+def serve(fsname: str, kind: str, found: list[Json], secrets: Json, may_restart: bool = False) -> None:
     for disk in found:
         disks.prepare_to_serve(disk)
-    daemons.serve(kind, daemons.config_text(kind, secrets["settings"][kind], target_references(found)), may_restart)
+    text = daemons.config_text(fsname, kind, secrets["settings"][kind], target_references(found))
+    daemons.serve(kind, text, may_restart)
 
 
 def begin(request: Json, secrets: Json) -> Json:
     """Starts an MDS that is down. If the plan says so, it first creates the file system."""
     (disk,) = map(disks.inspect, request["disks"]["mds"])
     if request["create"]:
-        if problem := daemons.config_problem("mds", daemons.config_text("mds", secrets["settings"]["mds"], ["/"])):
+        text = daemons.config_text(request["fsname"], "mds", secrets["settings"]["mds"], ["/"])
+        if problem := daemons.config_problem("mds", text):
             raise Failure(f"trainfs_mds_config: {problem}")
         if disk["state"] == "interrupted":
             for name in ("admin", "server", "client"):
                 keys.key_path(request["fsname"], name).unlink(missing_ok=True)
-        options = [f"--fsname={request['fsname']}", "--mgs", "--auth"]
+        options = ["--mgs", "--auth"]
         if request["write_behind"] and "--write-behind" in run("mkfs.trainfs", "--help").output:
             options.append("--write-behind")
-        disk = disks.format_disk(disk, "mdt", 0, "", options)
-    serve("mds", [disk], secrets)
+        disk = disks.format_disk(disk, request["fsname"], "mdt", 0, "", options)
+    serve(request["fsname"], "mds", [disk], secrets)
     return {}
 
 
@@ -100,8 +104,8 @@ def replica(request: Json, secrets: Json) -> Json:
             if member["address"] == address:
                 cluster.run("mds", "remove", address)
         daemons.remove("mds")
-        disk = disks.format_disk(disk, "mdt", 0, request["fs_uuid"], [f"--fsname={request['fsname']}", "--replica"])
-    serve("mds", [disk], secrets)
+        disk = disks.format_disk(disk, request["fsname"], "mdt", 0, request["fs_uuid"], ["--replica"])
+    serve(request["fsname"], "mds", [disk], secrets)
     if is_new or request["join"]:
         cluster.run("mds", "add", address, seconds=request["wait_seconds"])
     return {}
@@ -109,18 +113,19 @@ def replica(request: Json, secrets: Json) -> Json:
 
 def servers(request: Json, secrets: Json) -> Json:
     """Formats new OSTs and starts what is down. An OSS that runs gets its new OSTs in a later restart."""
-    options = [f"--fsname={request['fsname']}", "--mgsnode=" + request["source"].rpartition(":/")[0]]
+    options = ["--mgsnode=" + request["source"].rpartition(":/")[0]]
     for name, index in request["format"].items():
-        disks.format_disk(disks.inspect(name), "ost", index, request["fs_uuid"], options)
+        disks.format_disk(disks.inspect(name), request["fsname"], "ost", index, request["fs_uuid"], options)
     for kind in request["start"]:
-        serve(kind, [disks.inspect(name) for name in request["disks"].get(kind, [])], secrets)
+        serve(request["fsname"], kind, [disks.inspect(name) for name in request["disks"].get(kind, [])], secrets)
     return {}
 
 
 def restart(request: Json, secrets: Json) -> Json:
     kind = daemons.kind_of(request["unit"])
     if request["reconfigure"]:
-        serve(kind, [disks.inspect(name) for name in request["disks"].get(kind, [])], secrets, may_restart=True)
+        found = [disks.inspect(name) for name in request["disks"].get(kind, [])]
+        serve(request["fsname"], kind, found, secrets, may_restart=True)
     else:
         run(f"trainfs-{kind}", f"--config={daemons.config_of(request['unit'])}", "--check-config")
         daemons.restart(request["unit"])
@@ -132,19 +137,19 @@ def mount(request: Json, secrets: Json) -> Json:
     for kind in request["remove"]:
         daemons.remove(kind)
     if request["mount"] is None:
-        mounts.unmount()
+        mounts.unmount(request["fsname"])
     for name in request["remove_keys"]:
         keys.key_path(request["fsname"], name).unlink(missing_ok=True)
-    return {"notes": [] if request["mount"] is None else mounts.mount(request["mount"])}
+    return {"notes": [] if request["mount"] is None else mounts.mount(request["fsname"], request["mount"])}
 
 
 def clients(request: Json, secrets: Json) -> Json:
     mounts.restart_clients()
-    return {"notes": mounts.record(request["mount"]) if request["record"] else []}
+    return {"notes": mounts.record(request["fsname"], request["mount"]) if request["record"] else []}
 
 
 def unmount(request: Json, secrets: Json) -> Json:
-    mounts.unmount()
+    mounts.unmount(request["fsname"])
     return {}
 
 
@@ -154,7 +159,9 @@ def retire(request: Json, secrets: Json) -> Json:
         daemons.remove(kind)
     for name in keys.FILES:
         keys.key_path(request["fsname"], name).unlink(missing_ok=True)
-    for name in ("host.json", "next-ost-index", "lock"):
+    with changed_state() as state:
+        state["targets"] = {}
+    for name in ["next-ost-index", "lock"] + ["host.json"] * (not state["mountpoints"]):
         (STATE_DIR / name).unlink(missing_ok=True)
     return {}
 

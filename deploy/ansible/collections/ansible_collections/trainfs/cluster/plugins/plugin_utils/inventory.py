@@ -11,6 +11,7 @@ from typing import Any
 
 from ..module_utils.cluster import bracketed
 from ..module_utils.keys import key_path
+from ..module_utils.mounts import key_option
 from ..module_utils.system import Json
 from .report import Messages, listed
 from .variables import CLUSTER_VARIABLES, VARIABLES, addresses, plain, toml_text
@@ -55,6 +56,12 @@ class Host:
         named = {"mds": [self.mdt] if self.mdt else [], "oss": self.osts}
         return {kind: names for kind, names in named.items() if kind in self.roles}
 
+    @property
+    def own_key(self) -> str:
+        """The file with which this host mounts, if it is not the one that the playbooks install."""
+        named = key_option(self.mount_options)
+        return named if named and os.path.normpath(named) != str(key_path(self.fsname, "client")) else ""
+
     def settings(self, source: str) -> dict[str, str]:
         """The configuration of each daemon of this host, except for its targets."""
         own: dict[str, Json] = {
@@ -72,7 +79,8 @@ class Host:
         if "client" not in self.roles:
             return None
         options = ([f"rack={self.rack}"] if self.rack else []) + self.mount_options
-        return {"source": source, "point": self.mountpoint or f"/mnt/{self.fsname}", "options": options}
+        point = self.mountpoint or f"/mnt/{self.fsname}"
+        return {"source": source, "point": point, "options": options, "own_key": self.own_key}
 
 
 @functools.cache

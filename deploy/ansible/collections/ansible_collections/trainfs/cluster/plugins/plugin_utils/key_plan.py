@@ -11,7 +11,8 @@ KEYS_OF_ROLE = {"mds": set(FILES), "oss": {"server"}, "manager": {"manager"}, "c
 
 
 def needed_keys(host: Host) -> list[str]:
-    return [name for name in FILES if any(name in KEYS_OF_ROLE[role] for role in host.roles)]
+    roles = host.roles - {"client"} if host.own_key else host.roles
+    return [name for name in FILES if any(name in KEYS_OF_ROLE[role] for role in roles)]
 
 
 def is_current(found: Json | None, listed: Json) -> bool:
@@ -38,6 +39,10 @@ def plan_keys(planner: Planner) -> None:
         planner.plan["again"] = True
     sources: dict[str, set[str]] = {}
     for host in planner.hosts:
+        found = planner.surveys[host.name]["keys"].get("client", {})
+        if host.own_key and "client" not in needed_keys(host) and found.get("name") == "client":
+            path = key_path(host.fsname, "client")
+            planner.notes.add(f"it still has the unrestricted key {path}; mount again, and remove that file", host.name)
         names = [name for name in needed_keys(host) if must_copy(planner, host, name, by_name, authorities, holders)]
         if names:
             planner.on_host("keys", host, f"install the keys {', '.join(names)}", names=names)

@@ -6,11 +6,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..module_utils.cluster import replica_address
-from ..module_utils.daemons import kind_of
+from ..module_utils.daemons import config_of, kind_of, unit_of
+from ..module_utils.keys import key_path
 from ..module_utils.system import Json
 from .inventory import Host, Inventory
 from .package_files import installation, read_offer
-from .report import Messages
+from .report import Messages, listed
 
 
 @dataclass(frozen=True)
@@ -91,12 +92,45 @@ class Planner:
     def registered_osts(self, host: Host) -> list[Json]:
         """The OSTs that the MDS has last seen on this host."""
         node, found = self.node_name(host), []
+        uuids = self.surveys.get(host.name, {}).get("configured_osts", ())
         for ost in self.cluster["osts"] if self.cluster else []:
-            # The name of the node counts only after a change of address, because it need not be unique.
+            # The address comes first: the name of a node need not be unique, and a disk can move to another host.
             owner = self.owners.get(ost["address"].strip("[]"))
-            if owner == host.name or (owner is None and ost["node"] == node):
+            if owner == host.name or (owner is None and (ost["node"] == node or ost["uuid"] in uuids)):
                 found.append(ost)
         return found
+
+    def check_removal(self, host: Host, kinds: list[str], key_names: list[str]) -> None:
+        """These servers and keys are to be removed, so they must belong to this file system."""
+        if self.cluster is None:
+            return
+        survey, keys = self.surveys[host.name], self.cluster["keys"]
+        for kind in (kind for kind in kinds if survey["daemons"][kind]["foreign"]):
+            self.mistakes.add(
+                f"{config_of(unit_of(kind))} is not from this inventory, so its server is not removed; take the host "
+                "out by hand",
+                host.name,
+            )
+        # Two file systems can have the same name.
+        for name in key_names:
+            found = survey["keys"].get(name, {})
+            if "id" in found and not any(found[part] == key[part] for key in keys for part in ("id", "authority")):
+                self.mistakes.add(
+                    f"{key_path(host.fsname, name)} is not a key of this file system, so neither it nor a server is "
+                    "removed; take the host or its role out by hand",
+                    host.name,
+                )
+        if "oss" in kinds and "" in survey["configured_osts"]:
+            hosts = map(self.inventory.host, self.inventory.names)
+            placed = {ost["index"] for each in hosts for ost in self.registered_osts(each)}
+            if others := [
+                str(ost["index"]) for ost in self.cluster["osts"] if not (ost["lost"] or ost["index"] in placed)
+            ]:
+                self.mistakes.add(
+                    f"a target of its OSS cannot be read, and may be OST {listed(others)}; mount its disk, or declare "
+                    "it lost",
+                    host.name,
+                )
 
     def member(self, host: Host) -> Json | None:
         names = [replica_address(each) for each in host.address[:1]]

@@ -41,6 +41,7 @@ class RetirePlanner(Planner):
         return self.finish()
 
     def plan_host(self, host: Host, survey: Json) -> None:
+        self.check_removal(host, list(INSTANCES), list(survey["keys"]))
         own = [unit_of(kind) for kind in INSTANCES]
         for unit in (unit for unit in survey["units"] if unit not in own):
             self.mistakes.add(f"the playbooks do not manage {unit}; take this {kind_of(unit)} out first", host.name)

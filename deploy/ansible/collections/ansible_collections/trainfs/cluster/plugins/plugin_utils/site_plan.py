@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from ..module_utils.cluster import OST_INDEX_MAX, replica_address
-from ..module_utils.daemons import INSTANCES, MARK, config_of, unit_of
+from ..module_utils.daemons import INSTANCES, config_of, mark, unit_of
 from ..module_utils.system import Json
 from .disk_checks import check_disks, is_new
 from .inventory import Host
-from .key_plan import needed_keys, plan_keys
+from .key_plan import KEYS_OF_ROLE, needed_keys, plan_keys
 from .package_files import read_offer
 from .planning import Planner
 from .report import Messages, listed
@@ -48,10 +48,14 @@ class SitePlanner(Planner):
             for kind, found in survey["daemons"].items():
                 if found["problem"] and not host.invalid and all(host.disks.values()):
                     self.mistakes.add(f"trainfs_{kind}_config: {found['problem']}", host.name)
-                if found["foreign"] and kind in host.roles:
+                if found["of_another"] and kind in host.roles:
+                    self.mistakes.add(
+                        f"{config_of(unit_of(kind))} belongs to another file system; a host has one {kind}", host.name
+                    )
+                elif found["foreign"] and kind in host.roles:
                     self.mistakes.add(
                         f"{config_of(unit_of(kind))} was written by hand; copy its settings to the inventory, and "
-                        f"then add this line to it: {MARK}",
+                        f"then add this line to it: {mark(host.fsname)}",
                         host.name,
                     )
             if problem := survey["mount"].get("problem"):
@@ -178,18 +182,25 @@ class SitePlanner(Planner):
     def plan_mount(self, host: Host) -> None:
         survey = self.surveys[host.name]
         found, words = survey["mount"], []
-        # check_disks() makes sure that such an OSS has no OST left.
+        # check_disks() makes sure that such an OSS has no OST left, and check_replicas() that such an MDS is no member.
         ours = [kind for kind, each in survey["daemons"].items() if each["configured"] and not each["foreign"]]
-        remove = [kind for kind in ("oss", "manager") if kind in ours and kind not in host.roles]
+        remove = [kind for kind in reversed(INSTANCES) if kind in ours and kind not in host.roles]
         unmount = "client" not in host.roles and bool(found["point"])
         if wanted := host.mount(""):
             words += [f"write {wanted['point']} to /etc/fstab"] * (not found["in_fstab"])
             words += [f"mount {wanted['point']}"] * (not found["mounted"])
             words += [f"check that the MDS accepts {wanted['point']} again"] * bool(found["refusal"])
+            words += [f"check that {wanted['point']} responds"] * bool(found["in_doubt"])
         words += [f"remove {unit_of(kind)}" for kind in remove] + [f"unmount {found['point']}"] * unmount
-        dropped = ["server" if kind == "oss" else kind for kind in remove] + ["client"] * unmount
+        dropped = {name for role in remove + ["client"] * unmount for name in KEYS_OF_ROLE[role]}
+        if survey["daemons"]["manager"]["foreign"]:
+            dropped.discard("manager")
+        if remove:
+            self.check_removal(host, remove, sorted(dropped))
+        if "mds" in remove:
+            self.notes.add("its former MDT still holds the authority; erase that disk", host.name)
         if words:
-            keys = [name for name in dropped if name not in needed_keys(host)]
+            keys = sorted(dropped - set(needed_keys(host)))
             self.on_host("mount", host, ", ".join(words), remove=remove, remove_keys=keys)
 
     def plan_completion(self, indexes: dict[str, dict[str, int]]) -> None:

@@ -2,8 +2,21 @@
 
 from __future__ import annotations
 
-from ..module_utils.system import Json
+from ..module_utils.daemons import INSTANCES, kind_of, unit_of
+from ..module_utils.system import Failure, Json
+from .inventory import Host
 from .planning import Planner
+from .report import listed
+
+
+def require_all_upgraded(names: set[str], live: set[str]) -> None:
+    """The MDS does not know the clients that are off, and would refuse their old programs at the new level."""
+    if behind := names - live:
+        raise Failure(
+            f"The feature level has not been raised, because these hosts have failed, were unreachable or are outside "
+            f"of --limit: {listed(behind)}. Run the playbook again with them. To raise it without them, run "
+            "'tfs upgrade' on an MDS host; they may then be unable to mount until they are upgraded."
+        )
 
 
 class UpgradePlanner(Planner):
@@ -23,6 +36,8 @@ class UpgradePlanner(Planner):
             record = wanted is not None and mount["point"] == wanted["point"] and not mount["in_fstab"]
             if mount["replaced"] or record:
                 self.on_host("clients", host, "restart the clients, and update /etc/fstab", record=record)
+        for host, unit in units:
+            self.check_restart(host, unit)
         self.plan_restarts(units, reconfigure=False)
         raises = self.common.raise_level and self.cluster is not None
         if self.cluster and raises and self.cluster["level"] >= self.cluster["highest_level"]:
@@ -33,3 +48,16 @@ class UpgradePlanner(Planner):
         self.on_admin("verify", until="redundant", fsck=self.common.fsck and bool(units))
         self.on_admin("level", "raise the feature level" if raises else "", raises=raises)
         return self.finish()
+
+    def check_restart(self, host: Host, unit: str) -> None:
+        """The waits around a restart protect only the targets that this file system knows on the host."""
+        daemons = self.surveys[host.name]["daemons"]
+        if any(unit == unit_of(kind) and daemons[kind]["of_another"] for kind in INSTANCES):
+            problem = "belongs to another file system; upgrade that one first"
+        elif kind_of(unit) == "oss" and self.cluster and not self.registered_osts(host):
+            problem = (
+                "serves no known OST of this file system, so its restart cannot be checked; correct trainfs_address"
+            )
+        else:
+            return
+        self.mistakes.add(f"{unit} {problem}, or leave the host out with --limit", host.name)
