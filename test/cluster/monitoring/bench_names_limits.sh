@@ -25,7 +25,7 @@ lift_limit() { # It keeps the exit status.
 }
 trap 'lift_limit; stop_own_servers' EXIT
 
-# The server `one` has two OSTs behind link 1, and `two` has the third behind link 2.
+# The server `one` is behind link 1, and `two` behind link 2. The layout allows one OST of each.
 format mdt --mdt --mgs
 serve mds "$mds" "$WORK/mdt"
 format ost0 --ost --index=0 --mgsnode=10.99.0.1
@@ -67,7 +67,7 @@ if [ -w $throttle.read_bps_device ]; then
   limit_disk $((10 << 20))
   measure
   limit_is disks
-  shows "all(6 * MiB < disks['osts'][2][way + '_bytes_per_second'] < 14 * MiB for way in ('read', 'write'))" \
+  shows "all(6 * MiB < disks['osts'][-1][way + '_bytes_per_second'] < 14 * MiB for way in ('read', 'write'))" \
     "{part['figure'] for part in slow if part['name'] == 'trainfs-OST0002'} == {'read', 'write'}" \
     "'trainfs-OST0002' in verdict['read']['reason']" "min(server['bytes_per_second'] for server in links['servers']) > 30 * MiB"
 else
