@@ -3,7 +3,7 @@
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # The deployed shape would slow the fast run down.
 cluster_keeps keys
-up_options=(--auth)
+up_options=(--auth --metrics)
 start_cluster --manager 1
 fs=$(cluster_source)
 
@@ -61,10 +61,16 @@ until_true 60 reports "^notice key_refused client key 'soon': .*has been revoked
 
 [ "$TRAINFS_FORM" = full ] || exit 0
 . "$ROOT/test/lib/harness/replication.sh"
-manager_has() { [ "$(metric manager trainfs_health_findings)" -ge "$1" ]; }
+manager_has() { [ "$(metric manager0 trainfs_health_findings)" -ge "$1" ]; }
 until_true 60 manager_has 4
 # The refusal is listed for as long as the mount keeps trying, and no longer.
+python3 -c '
+import ctypes, sys, time
+assert ctypes.CDLL(sys.argv[1]).trainfs_connect(*map(str.encode, sys.argv[2:]), ctypes.byref(ctypes.c_void_p())) == 0
+time.sleep(600)' "$build/src/library/libtrainfs.so" "$fs" "key=$(make_key job --uid 2001 --gid 3001 --expires 10m)" &
+at_exit+=("kill $!")
 sleep 50
+check "^notice key_expires_personal client key 'job': .*python3" # its session has become idle
 check "key_refused client key 'daily'"
 cp "$WORK/last.key" "$cluster/keys/daily.key"
 until_true 120 is_quiet_about daily
