@@ -122,7 +122,8 @@ finish node1 KILL || true
 rm -r "$WORK/node1/var/lib/trainfs-minicluster"
 # The OSS must find an MDS without node1 too.
 on node2 'systemctl restart trainfs-oss@oss0'
-until_true 120 on gpu1 'mount /mnt/trainfs'
+on gpu1 'mount /mnt/trainfs' # With bg, it can return before the mount is there.
+until_true 120 on gpu1 'tfs check mount /mnt/trainfs'
 intact gpu1
 on gpu1 "diff -r --no-dereference '$WORK/first' /mnt/trainfs/second"
 on gpu1 "dd if='$WORK/first/large' of=/mnt/trainfs/third bs=1M conv=fsync status=none"
