@@ -133,9 +133,12 @@ OptionTable benchOptions(BenchRequest& request) {
   const auto number = [](const char* name, uint32_t least, uint32_t most, auto& to) {
     return [=, &to](const std::string& value) -> std::string {
       const auto parsed = parseDigits<uint32_t>(value);
-      if (parsed && *parsed >= least && *parsed <= most) return to = *parsed, "";
-      return fmt::format("invalid number '{}' for --{}; expected {} to {}", value, name, least,
-                         most);
+      if (!parsed || *parsed < least || *parsed > most)
+        return fmt::format("invalid number '{}' for --{}; expected {} to {}", value, name, least,
+                           most);
+      const uint32_t accepted = *parsed;
+      to = accepted;
+      return {};
     };
   };
   const auto takeSize = [&bytes = request.allowance.bytes](const std::string& value) {

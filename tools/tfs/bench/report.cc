@@ -61,7 +61,7 @@ std::string diskLine(const Report& report, const Assessment& all) {
 std::string linkLine(const Assessment& all) {
   if (all.isAllLocal) return "none: the OSTs are on this node";
   if (all.links.empty() && all.networkRate == 0) return "not measured";
-  const std::string together = "all at once: " + byteRateText(all.networkRate);
+  std::string together = "all at once: " + byteRateText(all.networkRate);
   if (all.links.empty()) return together;
   return fmt::format("each server: {}, round trip {}{}; {}",
                      formatByteRate(medianBy(all.links, &ServerLink::rate)),

@@ -212,8 +212,8 @@ class Judge {
   Part linkPart() const {
     if (all_.networkRate == 0 || tracedBytes_ == 0) return {};
     const double use = total_.rate() * remoteBytes_ / tracedBytes_ / all_.networkRate;
-    const Part together{use, fmt::format("they were at {} of their {}", formatPercent(use),
-                                         formatByteRate(all_.networkRate))};
+    Part together{use, fmt::format("they were at {} of their {}", formatPercent(use),
+                                   formatByteRate(all_.networkRate))};
     // Other figures of a server can be those of the node that has measured it.
     std::map<std::string, double> slowRates;
     for (const SlowPart& part : all_.slow)
