@@ -136,6 +136,7 @@ int serve(ServerProcess& process, const Config& config) {
         .run();
   });
   process.asksToStop(io.unixEventPort).wait(io.waitScope);
+  monitor.stopAlerts();
   stop.raise();
   lease.join();
   backups.finish();

@@ -60,6 +60,11 @@ void AlertChannel::release() {
   changed_.notify_all();
 }
 
+AlertRecord AlertChannel::record() const {
+  const MutexLock lock(mutex_);
+  return policy_.record();
+}
+
 AlertChannel::Status AlertChannel::status() const {
   const MutexLock lock(mutex_);
   return status_;

@@ -27,6 +27,7 @@ class AlertChannel {
   AlertRecord observe(const Alert::Findings& findings, bool isStandby,
                       const std::optional<AlertRecord>& record);
   void release();
+  AlertRecord record() const;
   // Ends a delivery in flight. Only the owner's thread may call it.
   void stop();
 

@@ -53,6 +53,19 @@ Alert::Findings findingsFor(const AlertReceiver& receiver, Alert::Findings findi
   return findings;
 }
 
+std::map<std::string, std::optional<uint64_t>> changesOf(const AlertReceiver& receiver,
+                                                         const AlertRecord& stored,
+                                                         const AlertRecord& wanted) {
+  std::map<std::string, std::optional<uint64_t>> changes;
+  const std::string prefix = recordPrefixOf(receiver);
+  for (const auto& [incident, digest] : stored)
+    if (!wanted.contains(incident)) changes[prefix + incident] = std::nullopt;
+  for (const auto& [incident, digest] : wanted)
+    if (const auto old = stored.find(incident); old == stored.end() || old->second != digest)
+      changes[prefix + incident] = digest;
+  return changes;
+}
+
 // Removals come first, because they make room. Returns why it has failed.
 std::string writeRecords(const tfs::Mount& mount,
                          const std::map<std::string, std::optional<uint64_t>>& changes) {
@@ -84,6 +97,7 @@ AlertSender::AlertSender(const AlertConfig& config, const std::string& fsname,
 
 void AlertSender::observe(const tfs::Mount& mount, const tfs::HealthReport& report,
                           bool isStandby) {
+  const MutexLock lock(mutex_);
   const auto& status = report.survey.status;
   const bool isOutage = !status.error.empty();
   const auto now = AlertFilter::Clock::now();
@@ -105,14 +119,10 @@ void AlertSender::observe(const tfs::Mount& mount, const tfs::HealthReport& repo
     const auto stored = isOutage ? std::nullopt : std::optional(recordIn(status.config, receiver));
     const auto wanted = channel->observe(
         receiver.isGeneric() ? report.findings : findingsFor(receiver, lasting), isStandby, stored);
-    if (!stored) continue;
-    const std::string prefix = recordPrefixOf(receiver);
-    for (const auto& [incident, digest] : *stored)
-      if (!wanted.contains(incident)) changes[prefix + incident] = std::nullopt;
-    for (const auto& [incident, digest] : wanted)
-      if (const auto old = stored->find(incident); old == stored->end() || old->second != digest)
-        changes[prefix + incident] = digest;
+    if (stored) changes.merge(changesOf(receiver, *stored, wanted));
   }
+  lastAsSender_.reset();
+  if (!isStandby && !isOutage && hasReceivers()) lastAsSender_ = Check{mount, status.config};
   if (!isStandby && !changes.empty()) store(mount, status.config, std::move(changes));
   for (const auto& channel : channels_) channel->release();
 }
@@ -182,6 +192,15 @@ void AlertSender::fillMetrics(MetricsPage& page) const {
 
 void AlertSender::stop() {
   for (const auto& channel : channels_) channel->stop();
+  const MutexLock lock(mutex_);
+  if (!lastAsSender_) return;
+  Changes changes;
+  for (const auto& channel : channels_) {
+    const AlertReceiver& receiver = channel->receiver();
+    changes.merge(
+        changesOf(receiver, recordIn(lastAsSender_->config, receiver), channel->record()));
+  }
+  if (!changes.empty()) store(lastAsSender_->mount, lastAsSender_->config, std::move(changes));
 }
 
 int sendTestAlerts(const AlertConfig& config, const std::string& fsname,

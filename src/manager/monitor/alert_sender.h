@@ -30,7 +30,7 @@ class AlertSender {
   // A notice for each receiver whose last alert has failed.
   Alert::Findings failures() const;
   void fillMetrics(MetricsPage& page) const;
-  // The owner's thread.
+  // Sends no more, and stores what was delivered since the last check. The owner's thread.
   void stop();
   // After the last observe(). False: the destructor would wait for MDT0000.
   bool isIdle(std::chrono::milliseconds wait) const;
@@ -40,7 +40,14 @@ class AlertSender {
   using Changes = std::map<std::string, std::optional<uint64_t>>;
   void store(const tfs::Mount& mount, const ClusterConfig& config, Changes changes);
 
+  struct Check {
+    tfs::Mount mount;
+    ClusterConfig config;
+  };
+
   std::vector<std::unique_ptr<AlertChannel>> channels_;
+  Mutex mutex_;  // held by observe() and stop()
+  std::optional<Check> lastAsSender_ GUARDED_BY(mutex_);
   AlertFilter filter_;
   bool hasBeenSender_ = false;  // at the last check that reached MDT0000
   AlertFilter::Clock::time_point nextStore_;

@@ -94,8 +94,9 @@ class Monitor::Impl {
     alerts_.fillMetrics(page);
   }
 
+  void stopAlerts() { alerts_.stop(); }
+
   bool finish() {
-    alerts_.stop();
     const auto deadline = Clock::now() + kFinishWait;
     const bool haveEnded = std::ranges::all_of(loops_, [deadline](const auto& loop) {
       return loop.wait_until(deadline) == std::future_status::ready;
@@ -251,6 +252,10 @@ void Monitor::start() {
 
 void Monitor::fillMetrics(MetricsPage& page) const {
   impl_->fillMetrics(page);
+}
+
+void Monitor::stopAlerts() {
+  impl_->stopAlerts();
 }
 
 bool Monitor::finish() {

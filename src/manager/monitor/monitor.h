@@ -48,6 +48,8 @@ class Monitor {
   void start();
   void fillMetrics(MetricsPage& page) const;
 
+  // Call it before the lease is released, so that the next manager repeats no alert.
+  void stopAlerts();
   // Call it after the stop signal. False: a check is still waiting for a server. The process must
   // then end without running destructors.
   bool finish();

@@ -32,9 +32,10 @@ minicluster start ost1
 expect_soon "first:degraded first:healthy" states
 require "j[1]['resolved'][0]['target'] == 'trainfs-OST0001' and j[1]['previous_state'] == 'degraded'" alerts
 
-# Without MDT0 no manager is active, and then each of them reports.
-stop_manager first
+# The next manager does not repeat that. Without MDT0 no manager is active, and then each of them reports.
+until_true 60 grep -q "alert sent to webhook 1: trainfs is healthy" "$WORK/first.log"
 : >"$WORK/alerts"
+stop_manager first
 minicluster kill mds0
 expect_soon second:unavailable states
 minicluster start mds0
