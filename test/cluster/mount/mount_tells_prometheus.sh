@@ -44,9 +44,10 @@ exec 3<&- 4<&-
 
 # In a directory that this mount has made, it knows which names are free.
 mkdir "$there/own"
-asked=$(metric trainfs_client_mds_call_seconds_count 'kind="question"')
+lookups=$(counter "$there" mds.lookup)
 mkdir "$there/own/"{a,b,c}
-expect "$asked" metric trainfs_client_mds_call_seconds_count 'kind="question"'
+expect "$lookups" counter "$there" mds.lookup # The metric also counts the request for a hold, whose reply can come at any time.
+[ "$(metric trainfs_client_mds_call_seconds_count 'kind="question"')" -ge "$lookups" ] || fail "the metric lacks the lookups"
 umount "$mnt"
 
 mkdir "$WORK/second"
