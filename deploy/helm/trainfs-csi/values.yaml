@@ -68,10 +68,12 @@ node:
 mounter:
   # Whether the clients run in a cgroup of the node, so that mounts outlive the mounter's pod. It needs cgroup v2.
   detachClients: true
+  # The cpu.weight of that cgroup, from 1 to 10000. All pods of a node together have about 40 for each CPU.
+  clientCpuWeight: 1000
   # A directory on each node's NVMe, for volumes with the mount option cache_size.
   cacheDirectory: ""
-  # Request what the clients of a node use. Limits do not apply to detached clients. With others, set no memory limit:
-  # an OOM kill of the container breaks every mount.
+  # Request what the clients of a node use, so that the scheduler leaves it free. Limits do not apply to detached clients.
+  # With others, set no memory limit: an OOM kill of the container breaks every mount.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
 

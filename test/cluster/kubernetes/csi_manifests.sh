@@ -33,7 +33,7 @@ kubeletDirectory: /data/kubelet/
 followKeyRotation: false
 controller: {hostNetwork: false, readAllSecrets: true, nodeSelector: {role: system}}
 node: {restartClients: false, maxUnavailable: 1}
-mounter: {cacheDirectory: /nvme/trainfs}
+mounter: {cacheDirectory: /nvme/trainfs, clientCpuWeight: 10000}
 END
 helm lint --strict "$chart" "${values[@]}"
 render "${values[@]}" >plain.yaml
@@ -41,7 +41,7 @@ render "${values[@]}" -f all.yaml >tuned.yaml
 for version in 1.25 1.37; do validate $version plain.yaml tuned.yaml "$examples"/{claim,clone,dataset,restore,storageclass}.yaml; done
 sed s/hostPID/hostPid/ plain.yaml >misspelled.yaml
 refused hostPid validate 1.37 misspelled.yaml
-for line in 'stripeSize: "4194304"' 'uid: "100000000"' 'mode: "0770"' 'pool: "on"' 'path: "/data/kubelet/pods"'; do
+for line in 'stripeSize: "4194304"' 'uid: "100000000"' 'mode: "0770"' 'pool: "on"' 'WEIGHT, value: "10000"' 'path: "/data/kubelet/pods"'; do
   grep -qF "$line" tuned.yaml || fail "the manifests lack $line"
 done
 
@@ -79,6 +79,7 @@ refused 'set image.repository' render -f "$examples/values.yaml"
 refused 'set fileSystems' render --set image.repository=a
 refused 'kubeletDir' render "${values[@]}" --set kubeletDir=/a
 refused 'source' render "${values[@]}" --set fileSystems.main.source=mds1:/trainfs/directory
+refused 'clientCpuWeight' render "${values[@]}" --set mounter.clientCpuWeight=0
 refused 'mode' render "${values[@]}" --set storageClasses.trainfs.parameters.mode=504
 refused 'one of: main' render "${values[@]}" --set storageClasses.trainfs.parameters.fileSystem=other
 
@@ -93,9 +94,13 @@ for document in yaml.safe_load_all(open("tuned.yaml")):
         arguments = document["spec"]["template"]["spec"]["containers"][0]["args"]
         subprocess.run([sys.argv[1], *arguments, "--help"], check=True, capture_output=True)
         roles.append(arguments[0])
-        assert arguments[0] != "mounter" or document["spec"]["updateStrategy"] == {"type": "OnDelete"}
+        if arguments[0] == "mounter":
+            assert document["spec"]["updateStrategy"] == {"type": "OnDelete"}
+            # The first released image must accept them too.
+            assert {each.split("=")[0] for each in arguments[1:]} == {"--state-dir", "--cache-dir"}, arguments
 assert sorted(roles) == ["controller", "mounter", "node"], roles
 END
+refused 'from 1 to 10000' env TRAINFS_CSI_CLIENT_CPU_WEIGHT=0 "$driver" mounter --state-dir "$WORK/unused"
 start_cluster 1
 start_driver
 refused '^InvalidArgument.*one of: main, second' create a 8

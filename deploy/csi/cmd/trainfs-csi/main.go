@@ -43,7 +43,17 @@ type options struct {
 	restartClients                   bool
 	programDirectory, cacheDirectory string
 	clientCgroup                     string
+	clientCPUWeight                  uint
 	clientOptions                    volume.ClientOptions
+}
+
+// The range of cpu.weight ends here.
+const cpuWeightMax = 10000
+
+// The chart passes these options in the environment, because an older image exits on an unknown one.
+var optionVariables = map[string]string{
+	"client-cgroup":     "TRAINFS_CSI_CLIENT_CGROUP",
+	"client-cpu-weight": "TRAINFS_CSI_CLIENT_CPU_WEIGHT",
 }
 
 var roles = map[string]func(context.Context, options) error{
@@ -90,6 +100,18 @@ func main() {
 	}
 }
 
+func readOptionVariables(flags *flag.FlagSet) error {
+	for name, variable := range optionVariables {
+		flags.Lookup(name).Usage += "; also $" + variable
+		if value := os.Getenv(variable); value != "" {
+			if err := flags.Set(name, value); err != nil {
+				return fmt.Errorf("invalid value %q of %s; see --help", value, variable)
+			}
+		}
+	}
+	return nil
+}
+
 func parseOptions(role string, arguments []string) (options, error) {
 	var parsed options
 	flags := flag.NewFlagSet("trainfs-csi "+role, flag.ExitOnError)
@@ -102,6 +124,10 @@ func parseOptions(role string, arguments []string) (options, error) {
 		flags.StringVar(&parsed.cacheDirectory, "cache-dir", "", "`directory` for the disk caches of volumes that set cache_size")
 		flags.StringVar(&parsed.clientCgroup, "client-cgroup", "",
 			"`directory` of a cgroup v2 to create for the clients, so that they outlive the mounter")
+		flags.UintVar(&parsed.clientCPUWeight, "client-cpu-weight", 1000, "the cpu.weight of that cgroup, a `number` from 1 to 10000")
+		if err := readOptionVariables(flags); err != nil {
+			return parsed, err
+		}
 	} else {
 		flags.StringVar(&parsed.endpoint, "endpoint", "/csi/csi.sock", "the CSI `socket`, with or without unix://")
 		flags.StringVar(&parsed.config, "config", "/etc/trainfs-csi/config.json", "the `file` that lists the file systems")
@@ -121,6 +147,8 @@ func parseOptions(role string, arguments []string) (options, error) {
 		return parsed, errors.New("--node-id is required")
 	case parsed.clientCgroup != "" && !(filepath.IsAbs(parsed.clientCgroup) && filepath.IsAbs(parsed.programDirectory)):
 		return parsed, errors.New("--client-cgroup and --program-dir take absolute paths")
+	case role == "mounter" && (parsed.clientCPUWeight < 1 || parsed.clientCPUWeight > cpuWeightMax):
+		return parsed, fmt.Errorf("--client-cpu-weight takes a number from 1 to %d", cpuWeightMax)
 	case !filepath.IsAbs(parsed.stateDirectory) || strings.ContainsAny(parsed.stateDirectory+parsed.cacheDirectory, `,"`):
 		// Both become part of mount options.
 		return parsed, errors.New("--state-dir and --cache-dir take absolute paths without commas or double quotes")

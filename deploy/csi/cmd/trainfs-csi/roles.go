@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -82,12 +83,8 @@ func runMounter(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	if o.clientCgroup == "" {
-		slog.Info("the mounts of this node end with this pod")
-	} else if err := server.UseHome(filepath.Join(o.stateDirectory, "home"), o.clientCgroup); err != nil {
-		slog.Warn("the mounts of this node end with this pod", "error", err)
-	} else {
-		slog.Info("the mounts of this node outlive this pod")
+	if err := detachClients(server, o); err != nil {
+		return err
 	}
 	defer server.Stop()
 	listener, err := listen(o.mounterSocket())
@@ -96,6 +93,25 @@ func runMounter(ctx context.Context, o options) error {
 	}
 	context.AfterFunc(ctx, func() { listener.Close() })
 	return unlessStopped(ctx, http.Serve(listener, server.Handler()))
+}
+
+// detachClients falls back to the container only if the node cannot have a home. After any other
+// error the kubelet must try again, because clients of earlier mounters may be waiting for adoption.
+func detachClients(server *mounter.Server, o options) error {
+	if o.clientCgroup == "" {
+		slog.Info("the mounts of this node end with this pod")
+		return nil
+	}
+	switch err := server.UseHome(filepath.Join(o.stateDirectory, "home"), o.clientCgroup, o.clientCPUWeight); {
+	case err == nil:
+		slog.Info("the mounts of this node outlive this pod")
+	case errors.Is(err, client.ErrNoHome):
+		slog.Warn("the mounts of this node end with this pod", "error", err)
+	default:
+		return fmt.Errorf("cannot run clients outside this container: %w; if this persists, "+
+			"see mounter.detachClients in docs/operators/kubernetes.md", err)
+	}
+	return nil
 }
 
 func unlessStopped(ctx context.Context, err error) error {

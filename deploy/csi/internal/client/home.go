@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"syscall"
 
 	"github.com/moby/sys/mountinfo"
@@ -39,6 +40,9 @@ var systemFiles = []string{"/etc/ld.so.cache", "/etc/hosts", "/etc/resolv.conf",
 // Matches the lines of ldd(1) that name a file.
 var libraryLine = regexp.MustCompile(`(?m)^\s*(?:\S+ => )?(/.*) \(0x[0-9a-f]+\)$`)
 
+// ErrNoHome means that the node or the pod lacks what a home needs, so that a retry would not help.
+var ErrNoHome = errors.New("the clients cannot leave the container")
+
 // Home is where clients run that outlive this container. A container runtime kills the processes
 // in the container's cgroup, and deletes its files. So a home is a cgroup of the node, and a tmpfs
 // with copies of the client program and its libraries, which is the clients' root directory. The
@@ -51,13 +55,12 @@ type Home struct {
 }
 
 // Open creates the home, unless it exists. Root must be in a directory that is shared with the node.
-func (h *Home) Open() error {
-	var parent unix.Statfs_t
-	if unix.Statfs(filepath.Dir(h.Cgroup), &parent) != nil || parent.Type != unix.CGROUP2_SUPER_MAGIC {
-		return fmt.Errorf("%s is not a directory of cgroup v2", filepath.Dir(h.Cgroup))
-	}
+func (h *Home) Open(cpuWeight uint) error {
 	if os.Getpid() == 1 {
-		return errors.New("the mounter has a PID namespace of its own; its pod needs hostPID")
+		return fmt.Errorf("%w: the mounter has a PID namespace of its own; its pod needs hostPID", ErrNoHome)
+	}
+	if err := h.createCgroup(cpuWeight); err != nil {
+		return err
 	}
 	for _, directory := range append([]string{h.Root}, h.Directories...) {
 		if err := os.MkdirAll(directory, 0o700); err != nil {
@@ -75,6 +78,26 @@ func (h *Home) Open() error {
 		}
 	}
 	return os.MkdirAll(filepath.Join(h.Root, logsName), 0o700)
+}
+
+// createCgroup sets a weight because the cgroup competes with that of all pods, whose weight grows
+// with the number of CPUs.
+func (h *Home) createCgroup(cpuWeight uint) error {
+	var parent unix.Statfs_t
+	if unix.Statfs(filepath.Dir(h.Cgroup), &parent) != nil || parent.Type != unix.CGROUP2_SUPER_MAGIC {
+		return fmt.Errorf("%w: %s is not a directory of cgroup v2", ErrNoHome, filepath.Dir(h.Cgroup))
+	}
+	switch err := os.Mkdir(h.Cgroup, 0o755); {
+	case errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS):
+		return fmt.Errorf("%w: %w", ErrNoHome, err)
+	case err != nil && !errors.Is(err, fs.ErrExist):
+		return err
+	}
+	weight := filepath.Join(h.Cgroup, "cpu.weight")
+	if _, err := os.Stat(weight); errors.Is(err, fs.ErrNotExist) {
+		return nil // The CPU controller is off, also for the pods.
+	}
+	return os.WriteFile(weight, strconv.AppendUint(nil, uint64(cpuWeight), 10), 0)
 }
 
 // RemoveIfEmpty removes the home, unless a client runs in it.

@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"log/slog"
 	"math"
 	"os"
 	"path"
@@ -31,7 +32,10 @@ func (n *Node) NodeGetVolumeStats(ctx context.Context, request *csi.NodeGetVolum
 	}
 	space, err := n.statfs(ctx, mount)
 	if err != nil {
-		return withCondition(&csi.NodeGetVolumeStatsResponse{}, true, problemOf(err).describe()), nil
+		// A kubelet that does not read the condition logs only that the usage is missing.
+		message := problemOf(err).describe()
+		slog.Warn("the volume does not work", "volume", request.GetVolumeId(), "path", mount.Point, "error", message)
+		return withCondition(&csi.NodeGetVolumeStatsResponse{}, true, message), nil
 	}
 	usage := func(unit csi.VolumeUsage_Unit, scale, total, free, available uint64) *csi.VolumeUsage {
 		scaled := func(count uint64) int64 { return int64(min(count, math.MaxInt64/scale) * scale) }

@@ -75,8 +75,8 @@ func NewServer(clientProgram, programDirectory, cacheDirectory string, tool tfs.
 }
 
 // UseHome makes new clients outlive the mounter, and adopts those of earlier mounters. Call it before
-// Handler. If it fails, the clients run in the mounter's container.
-func (s *Server) UseHome(root, cgroup string) (err error) {
+// Handler. After client.ErrNoHome, the clients run in the mounter's container.
+func (s *Server) UseHome(root, cgroup string, cpuWeight uint) (err error) {
 	home := &client.Home{Root: root, Cgroup: cgroup}
 	if s.cacheDirectory != "" {
 		home.Directories = []string{s.cacheDirectory}
@@ -87,7 +87,7 @@ func (s *Server) UseHome(root, cgroup string) (err error) {
 			home.RemoveIfEmpty()
 		}
 	}()
-	if err := home.Open(); err != nil {
+	if err := home.Open(cpuWeight); err != nil {
 		return err
 	}
 	// The node plugin may have installed a later program than this image's, and a client that crashes

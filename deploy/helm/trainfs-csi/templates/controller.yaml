@@ -5,6 +5,11 @@ metadata:
   {{- include "trainfs.metadata" (list . "controller") | nindent 2 }}
 spec:
   replicas: {{ .Values.controller.replicas }}
+  {{- if .Values.controller.hostNetwork }}
+  # Two pods on one node would both win some of the sidecars' elections, so an upgrade adds no extra pod.
+  strategy:
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
+  {{- end }}
   selector:
     matchLabels:
       {{- $selector | nindent 6 }}

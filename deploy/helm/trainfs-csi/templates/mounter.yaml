@@ -34,12 +34,15 @@ spec:
           args:
             - mounter
             - --state-dir={{ $state }}
-            {{- if $detach }}
-            - --client-cgroup=/node-cgroups/trainfs-clients.{{ .Values.driverName }}
-            {{- end }}
             {{- if .Values.mounter.cacheDirectory }}
             - --cache-dir=/cache
             {{- end }}
+          {{- if $detach }}
+          # An older image ignores these, but would exit on an unknown argument.
+          env:
+            - {name: TRAINFS_CSI_CLIENT_CGROUP, value: "/node-cgroups/trainfs-clients.{{ .Values.driverName }}"}
+            - {name: TRAINFS_CSI_CLIENT_CPU_WEIGHT, value: {{ dig "clientCpuWeight" 1000 .Values.mounter | int | quote }}}
+          {{- end }}
           resources: {{ .Values.mounter.resources | toJson }}
           securityContext: {privileged: true}
           volumeMounts:
