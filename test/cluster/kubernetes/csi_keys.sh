@@ -3,6 +3,8 @@
 . "$ROOT/test/lib/harness/csi.sh"
 up_options=(--auth)
 start_cluster 1
+# A detached client sees its key through a mount of its own.
+[ "$TRAINFS_FORM" != full ] || detach_clients || skip_part "no cgroup v2 can be made here"
 start_driver
 admin=$cluster/keys/admin.key
 a=$(id_of a)

@@ -1,14 +1,10 @@
 # Mounts outlive the mounter's container, and the next mounter adopts their clients. A mount that does end is reported.
+# Full only: it copies the client program and its libraries for each of several mounters.
 # shellcheck source=test/lib/harness/csi.sh
 . "$ROOT/test/lib/harness/csi.sh"
-groups=$(findmnt -nt cgroup2 -o TARGET | head -n 1)
-[ -n "$groups" ] || skip "there is no cgroup2"
-groups+=/trainfs-csi-$$
 start_cluster 1
-mkdir -p "$groups/pod" 2>/dev/null || skip "no cgroup can be made here"
-after_stop+=(remove_groups)
-is_empty() { grep -qx 'populated 0' "$1/cgroup.events"; }
-remove_groups() { echo 1 >"$groups/cgroup.kill" && until_true 60 is_empty "$groups" && find "$groups" -depth -type d -delete; }
+detach_clients || skip "no cgroup v2 can be made here"
+mkdir "$groups/pod"
 log=$cluster/log/csi-mounter.log
 
 # A container runtime kills all processes in the container's cgroup, and deletes its files.
@@ -16,11 +12,10 @@ enter_container() { pgrep -P "${container[mounter]}" >"$groups/pod/cgroup.procs"
 remove_container() {
   echo 1 >"$groups/pod/cgroup.kill"
   stop_container mounter KILL
-  until_true 60 is_empty "$groups/pod"
+  until_true 60 has_no_processes "$groups/pod"
   rm -r "$WORK/program"
 }
 
-mounter_options=(--client-cgroup "$groups/clients")
 start_driver
 enter_container
 grep -q 'outlive this pod' "$log" || fail "the mounter cannot detach its clients"
@@ -62,9 +57,32 @@ flags=cache_size=16M refused '^Unavailable: ClientExited.*recreate the pod' publ
 flags=cache_size=16M succeeds publish "$a" one # Otherwise the kubelet's backoff would delay the volume's new pods.
 expect $'before\nafter' cat "$pods/two/written"
 
-echo "a mounter without clients leaves nothing on the node"
 for pod in one two; do succeeds unpublish $pod; done
-until_true 60 is_empty "$groups/clients"
+until_true 60 has_no_processes "$groups/clients"
+
+echo "a client that is still starting ends with the mounter"
+freeze mds0
+publish "$a" late >/dev/null 2>&1 &
+publisher=$!
+is_starting() { pgrep --cgroup "${groups#"$(findmnt -no TARGET -T "$groups")"}/clients" '^trainfs-client' >/dev/null; }
+until_true 60 is_starting
+stop_container mounter KILL
+until_true 60 has_no_processes "$groups/clients"
+thaw
+start_mounter
+wait $publisher || true # The node plugin may have repeated its request.
+succeeds unpublish late
+until_true 60 has_no_processes "$groups/clients"
+
+echo "a mounter that cannot install its program exits, so that the kubelet starts it again"
+stop_container mounter TERM
+mkdir -p "$node/state/home"
+mount -t tmpfs -o size=64k full "$node/state/home"
+refused 'cannot run clients outside this container.*no space left' timeout 60 "$driver" mounter --state-dir "$node/state" \
+  --program-dir "$WORK/program" --tfs "$tfs" --client "$client" "${mounter_options[@]}"
+start_mounter
+
+echo "a mounter without clients leaves nothing on the node"
 stop_container mounter TERM
 [[ ! -e $groups/clients && ! -e $node/state/home ]] || fail "the clients' cgroup or root directory is left"
 

@@ -38,7 +38,10 @@ mounter_says() { grep -q "$1" <(kubectl -n trainfs logs daemonset/trainfs-mounte
 client_mount() { node findmnt -rno TARGET -t fuse.trainfs | grep '^/run/trainfs-csi/'; }
 client_detail() { admin features "$(client_mount)" | awk -v name="$1" '$1 == name { print $NF }'; }
 client_has() { [ "$(client_detail "$1")" = "$2" ]; }
-is_empty() { [ -z "$("$@")" ]; }
+is_empty() {
+  local output
+  output=$("$@") && [ -z "$output" ]
+}
 
 section "Kubernetes and the file system start"
 start_kubernetes
@@ -110,7 +113,8 @@ eventually mounter_says 'handed the mount to the new client program'
 worker_goes_on
 expect "$supervisor" client_detail supervisor_pid
 node cmp programs/trainfs-client "/proc/$(client_detail client_pid)/exe"
-! has_event worker 'ClientExited' || fail "the worker's volume was reported"
+events=$(kubectl events --for pod/worker)
+! grep ClientExited <<<"$events" || fail "the worker's volume was reported"
 
 section "the example class takes a snapshot while the worker writes"
 kubectl apply -f "$examples/snapshotclass.yaml"

@@ -29,6 +29,18 @@ start_driver() {
   start_plugin node
 }
 
+# detach_clients: later mounters run their clients in the cgroup $groups/clients, as in the chart. It fails if it cannot
+# create a cgroup v2.
+detach_clients() {
+  groups=$(findmnt -nt cgroup2 -o TARGET | head -n 1)
+  [ -n "$groups" ] && mkdir "$groups/trainfs-csi-$$" 2>/dev/null || return
+  groups+=/trainfs-csi-$$
+  after_stop+=(remove_groups)
+  mounter_options=(--client-cgroup "$groups/clients")
+}
+has_no_processes() { grep -qx 'populated 0' "$1/cgroup.events"; }
+remove_groups() { echo 1 >"$groups/cgroup.kill" && until_true 60 has_no_processes "$groups" && find "$groups" -depth -type d -delete; }
+
 # start_container NAME UNSHARE_OPTION ARGUMENT...
 start_container() {
   unshare --mount --propagation unchanged --kill-child "$2" /usr/bin/python3 "$ROOT/test/lib/harness/csi_container.py" \
