@@ -9,6 +9,9 @@ old_packages=$old_build/debs
 (
   flock 9
   [ ! -d "$old_packages" ] || exit 0
+  # The release is built with this checkout's libraries. Its own tools/deps would replace them.
+  "$ROOT/tools/deps" --packaging
+  echo '#!/bin/sh' >"$old_build/../tools/deps"
   env -u TRAINFS_COMMIT "$old_build/../tools/package" --only debs --build "$old_build" --output "$old_packages.new"
   mv "$old_packages.new" "$old_packages"
 ) 9>"$old_packages.lock"

@@ -9,6 +9,7 @@ readonly BUILD_PACKAGES=(
   libmicrohttpd-dev libyaml-dev liblz4-dev libzstd-dev zlib1g-dev catch2 libbenchmark-dev
 )
 readonly RUN_AND_TEST_PACKAGES=(
+  libcivetweb-dev # to build the releases that the upgrade tests run
   fuse3 systemd iproute2 attr acl e2fsprogs xfsprogs git rsync tar sqlite3 fio util-linux-extra procps gcc libc6-dev groff-base zsh python3-venv
   python3-numpy python3-torch python3-tqdm python3-pygal python3-h5py python3-zarr python3-lmdb tcpdump curl strace zstd debootstrap
 )
