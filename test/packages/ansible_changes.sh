@@ -1,5 +1,6 @@
 # deploy/ansible grows, repairs and shrinks a cluster, and gives no OST index twice.
 # Full only: it builds packages and downloads a Debian system.
+# Time limit: 1800 s
 # Alone: tools/package runs ninja in the build directory.
 # shellcheck source=test/lib/ansible/playbooks.sh
 . "$ROOT/test/lib/ansible/playbooks.sh"

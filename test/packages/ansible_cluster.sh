@@ -1,5 +1,6 @@
 # deploy/ansible with Debian's ansible-core: bare hosts become a cluster, which gets new keys and settings, and reboots.
 # Full only: it builds packages and downloads a Debian system.
+# Time limit: 1800 s
 # Alone: tools/package runs ninja in the build directory.
 # shellcheck source=test/lib/ansible/playbooks.sh
 . "$ROOT/test/lib/ansible/playbooks.sh"

@@ -1,5 +1,6 @@
 # deploy/ansible with a current ansible-core: it deploys release 0.2.0, and upgrades it under a training job.
 # Full only: it builds packages and downloads a Debian system.
+# Time limit: 1800 s
 # Alone: tools/package runs ninja in the build directory.
 # Release: 7139e2c
 # shellcheck source=test/lib/ansible/playbooks.sh

@@ -44,7 +44,7 @@ class ScriptRunner:
             ended = self.run_in(work, command, self.timeout * sanitized.TIME_FACTOR)
             result = script_result(*sanitized.outcome(Path(work), *ended))
         else:
-            result = script_result(*self.run_in(work, ["bash", script], self.timeout))
+            result = script_result(*self.run_in(work, ["bash", script], max(self.timeout, test.limit_seconds)))
         if result.failed:
             result.output += f"\nits files and logs are in {work}"
         else:

@@ -10,6 +10,7 @@ The comment at the top of a test script may have these lines:
     # Sanitized: WHY    the full run also runs the script on daemons that are built with sanitizers
     # Release: COMMIT   its full form needs the programs of that release, which the runner builds first
     # Needs: PROGRAM    the runner first runs that program of the checkout, without a time limit
+    # Time limit: N s   the script may take this long, even if the run's limit is lower
 """
 
 import dataclasses
@@ -43,6 +44,7 @@ class Test:
     full_only: bool = False
     alone: bool = False
     duration_seconds: int = 0
+    limit_seconds: int = 0  # The number in the script's line "Time limit".
     sanitized_in_full: bool = False  # The full run has this unit test only under sanitizers.
     variant: str = ""  # one of UNIT_VARIANTS
     for_old_kernel: bool = False  # The script has the line "Old kernel".
@@ -124,6 +126,7 @@ def _script(root: Path, kind: str, path: Path) -> list[Test]:
     lines = path.read_text().splitlines()
     header = "\n".join(itertools.takewhile(lambda line: line.startswith("#"), lines))
     duration = re.search(r"^# Duration: (\d+) s", header, re.MULTILINE)
+    limit = re.search(r"^# Time limit: (\d+) s", header, re.MULTILINE)
     kernel = re.search(r"^# Kernel ([\d.]+): \S", header, re.MULTILINE)
     release = re.search(r"^# Release: (\w+)", header, re.MULTILINE)
     needs = re.search(r"^# Needs: (\S+)$", header, re.MULTILINE)
@@ -134,6 +137,7 @@ def _script(root: Path, kind: str, path: Path) -> list[Test]:
         full_only=bool(re.search(r"^# Full only: \S", header, re.MULTILINE)),
         alone=bool(re.search(r"^# Alone: \S", header, re.MULTILINE)),
         duration_seconds=int(duration[1]) if duration else 0,
+        limit_seconds=int(limit[1]) if limit else 0,
         for_old_kernel=bool(re.search(r"^# Old kernel: \S", header, re.MULTILINE)),
         only_kernel=kernel[1] if kernel else "",
         release=release[1] if release else "",
