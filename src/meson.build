@@ -1,14 +1,17 @@
 # Cap'n Proto schemas: one static library of generated code.
 capnp = find_program('capnp', dirs: ['/opt/trainfs-deps/bin'])
 schemas = []
-foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain', 'manager', 'tiers', 'keys', 'activity']
+foreach path : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain', 'manager', 'tiers', 'keys', 'activity',
+                'bucket/buckets']
+  schema = path.split('/')[-1]
+  folder = '../include/trainfs/protocol' + (path == schema ? '' : '/' + path.split('/')[0])
   schemas += custom_target(schema + '.capnp',
-    input: '../include/trainfs/protocol' / schema + '.capnp',
+    input: folder / schema + '.capnp',
     output: [schema + '.capnp.c++', schema + '.capnp.h'],
     command: [capnp, 'compile', '--no-standard-import',
               '-I' + dependencies['capnp-rpc'].get_variable('includedir'),
               '-o' + dependencies['capnp-rpc'].get_variable('prefix') / 'bin/capnpc-c++:' + meson.current_build_dir(),
-              '--src-prefix=@CURRENT_SOURCE_DIR@/../include/trainfs/protocol', '@INPUT@'])
+              '--src-prefix=@CURRENT_SOURCE_DIR@' / folder, '@INPUT@'])
 endforeach
 rpc_lib = static_library('rpc', schemas, 'protocol/config_wire.cc', 'base/exception_words.cc', 'protocol/lock_wire.cc', 'protocol/reclaim_wire.cc',
   'protocol/connect.cc', 'protocol/map_update.cc', 'protocol/identity_choice.cc',

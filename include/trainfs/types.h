@@ -158,6 +158,9 @@ struct Layout {
   // Grows when the objects of this generation become shared with clones, and when that ends.
   uint32_t sharing = 0;
   InodeId source = kNoInode;  // only if shared: the inode in the objects' IDs, if it is another one
+  // The data is only in an S3 bucket. The components have no chains, and are the shape that a
+  // restore gives the file. It is not shared.
+  bool released = false;
   bool isShared() const { return sharing % 2 == 1; }  // then the objects never change
   InodeId objectInode(InodeId file) const { return source == kNoInode ? file : source; }
   friend bool operator==(const Layout&, const Layout&) = default;

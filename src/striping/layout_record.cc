@@ -10,11 +10,13 @@ namespace trainfs::striping {
 namespace {
 
 constexpr uint8_t kVersionWithCopies = 2, kVersionWithSplits = 3, kVersionWithSharing = 4;
+constexpr uint8_t kVersionReleased = 5;
 constexpr uint8_t kHasChains = 1;
 constexpr uint8_t kHasExists = 2;
 
 // The lowest one that can hold the layout.
 uint8_t versionOf(const Layout& layout) {
+  if (layout.released) return kVersionReleased;
   if (layout.sharing != 0) return kVersionWithSharing;
   const auto endsInStripe = [](const Component& component) {
     return component.endBytes != kExtentEof && component.stripeBytes != 0 &&
@@ -100,7 +102,8 @@ Result<Layout> decodeLayout(std::string_view bytes) {
   Reader reader(bytes);
   auto version = reader.get<uint8_t>();
   bool withCopies = version >= kVersionWithCopies;
-  if (version < kLayoutRecordVersion || version > kVersionWithSharing) return Errno(EPROTO);
+  if (version < kLayoutRecordVersion || version > kVersionReleased) return Errno(EPROTO);
+  layout.released = version == kVersionReleased;
   layout.generation = reader.get<uint32_t>();
   if (version >= kVersionWithSharing) {
     layout.sharing = reader.get<uint32_t>();

@@ -45,7 +45,10 @@ inline constexpr FeatureLevel kLevelWriteBehind = 11;
 // Directories have totals, and the other records and requests for large clusters.
 inline constexpr FeatureLevel kLevelScale = 12;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelScale;
+// Directories can be linked to S3 buckets, and files can be released.
+inline constexpr FeatureLevel kLevelBuckets = 13;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelBuckets;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -74,4 +74,13 @@ inline constexpr unsigned kGetTotals = _IOWR('t', 0x80, TotalsCall);
 // On a directory, with an inode number. Returns 1 if the primary name of that file is here, or 0.
 inline constexpr unsigned kIsCountedHere = _IOWR('t', 0x81, uint64_t);
 
+// On a regular file that is open for reading: Session.bucketCall in mds.capnp, for that file and
+// with the caller's identity. The mount passes on only `state` and `submit` for a file.
+struct BucketCall {
+  uint32_t error = 0;         // of the MDS; the reply sets it, and replaces the message
+  uint32_t messageBytes = 0;  // see bucket/bucket_message.h
+  std::array<char, 8184> message = {};
+};
+inline constexpr unsigned kBucketCall = _IOWR('t', 0x82, BucketCall);
+
 }  // namespace trainfs::client

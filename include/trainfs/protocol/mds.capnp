@@ -610,7 +610,7 @@ interface Session {
   treeStep @34 (work :UInt8, options :UInt8, source :UInt64, target :UInt64, links :UInt64, passedOver :UInt64,
                 mtime :Time, cursor :Data, identity :Identity)
       -> (error :UInt16, cursor :Data, skipped :Data, entries :UInt64, files :UInt64, bytes :UInt64, changes :UInt64,
-          digest :UInt64, unsynced :List(Data));
+          digest :UInt64, unsynced :List(Data), released :UInt8);
   # protocol/tree_step.h describes the fields. It takes no slot, and can be repeated. It recalls from the caller too.
   # EXDEV: a top directory is striped. ESTALE: it is gone. EAGAIN: other mutations keep overtaking it.
 
@@ -631,6 +631,15 @@ interface Session {
   directoryTotals @38 (inode :UInt64, identity :Identity, waits :Bool) -> (error :UInt16, counters :List(UInt64), current :Bool);
   # protocol/directory_totals.h describes the fields. With `waits`, the MDS takes up to a second to make the totals current.
   # EPERM: the caller is neither the owner nor root. EAGAIN: an MDT is still counting. EOPNOTSUPP: the level is too low.
+
+  # ---- buckets, from feature level 13 on (docs/design/buckets.md). Neither call counts against the session's 256 requests. ----
+
+  restore @39 (inode :UInt64, task :UInt64) -> (error :UInt16, message :Text, node :Node, task :UInt64) $Cxx.allowCancellation;
+  # An application waits for the data of a released file. Replies when the file is not released, or within 5 s with EINPROGRESS:
+  # ask again, with the reply's `task`. Only the layout of the node counts. EIO, ENOSPC: the restore has failed, see `message`.
+
+  bucketCall @40 (inode :UInt64, identity :Identity, request :Data) -> (error :UInt16, reply :Data) $Cxx.allowCancellation;
+  # Request and Reply of bucket/buckets.capnp, encoded by bucket/bucket_message.h.
 }
 
 const usedChainsPerCallMax :UInt32 = 4096;

@@ -20,7 +20,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "protected snapshots, and faster work on trees",
                                               "backups that follow the changelog",
                                               "write-behind",
-                                              "directory totals, and support for large clusters"};
+                                              "directory totals, and support for large clusters",
+                                              "directories that are linked to S3 buckets"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

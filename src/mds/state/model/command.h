@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "mds/state/model/origin_record.h"
 #include "mds/state/model/quota_record.h"
 #include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"
@@ -427,6 +428,61 @@ struct AcknowledgeTotalsOp {  // the MDT of their directories has stored these
   std::vector<TotalsShare> shares;
 };
 
+// ---- buckets (origin_record.h), from kLevelBuckets on ----
+
+struct StoreBucketLinkOp {  // MDT0 only
+  BucketLink link;          // without a directory: removes the link of that bucket
+  bool mustExist = false;
+};
+struct ImportedFile {
+  std::string name;
+  Origin origin;
+  int64_t mtimeSeconds = 0;
+  bool exported = false;
+  InodeId newInode;  // chosen by the leader
+  InodeId replaced;  // the clean file that has the name; kNoInode: the name is free
+};
+struct ImportOp {  // passes over an entry whose name is not as planned
+  InodeId directory;
+  uint32_t uid = 0, gid = 0, mode = 0;
+  Layout layout;  // without chains
+  std::vector<ImportedFile> files;
+  std::vector<std::pair<InodeId, SessionId>> holders;  // see UnlinkOp
+};
+struct RemoveImportedOp {  // unlinks the name, if it leads to a clean file with that origin
+  UnlinkOp unlink;
+  Origin origin;
+  bool onlyReleased = false;
+};
+struct ForgetOriginsOp {  // passes over released files
+  std::string bucket;
+  std::vector<InodeId> files;
+};
+struct BeginFillOp {  // the command's session holds and writes the new, unnamed file
+  InodeId inode;      // the released file
+  Origin origin;
+  InodeId newInode;  // chosen by the leader
+  Layout layout;     // placed by the leader; apply() chooses its generation
+};
+struct CommitFillOp {
+  InodeId inode, fill;
+  Origin origin;
+};
+struct ReleaseDataOp {
+  InodeId inode;
+  Origin origin;
+};
+struct BeginExportOp {
+  InodeId inode;
+  std::string bucket, key;
+  uint64_t attempt = 0;  // random and not 0; it becomes the export ID too, if the file has none
+};
+struct CommitExportOp {
+  InodeId inode;
+  uint64_t exportId = 0, attempt = 0;
+  Origin origin;
+};
+
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
 using Operation =
@@ -441,7 +497,9 @@ using Operation =
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
                  ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp,
                  BufferWritesOp, IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp,
-                 AcknowledgeTotalsOp>;
+                 AcknowledgeTotalsOp, StoreBucketLinkOp, ImportOp, RemoveImportedOp,
+                 ForgetOriginsOp, BeginFillOp, CommitFillOp, ReleaseDataOp, BeginExportOp,
+                 CommitExportOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

@@ -33,6 +33,9 @@ uint8_t commandVersionOf(const Operation& op) {
     return kCommandVersion + kLevelRelocation;
   if (isOneOf<IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp, AcknowledgeTotalsOp>(op))
     return kCommandVersion + kLevelScale;
+  if (isOneOf<StoreBucketLinkOp, ImportOp, RemoveImportedOp, ForgetOriginsOp, BeginFillOp,
+              CommitFillOp, ReleaseDataOp, BeginExportOp, CommitExportOp>(op))
+    return kCommandVersion + kLevelBuckets;
   if (isOneOf<BufferWritesOp>(op)) return kCommandVersion + kLevelWriteBehind;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
   if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>(op))
@@ -82,6 +85,30 @@ void fields(auto& codec, T& op) {
   if constexpr (OneOf<T, CreateOp>)
     codec(op.parent, op.name, op.mode, op.umask, op.device, op.target, op.exclusive, op.writing,
           op.unnamed, op.linkable, op.newInode, op.layout);
+  else if constexpr (OneOf<T, Origin>)
+    originFields(codec, op);
+  else if constexpr (OneOf<T, BucketLink>)
+    bucketLinkFields(codec, op);
+  else if constexpr (OneOf<T, StoreBucketLinkOp>)
+    codec(op.link, op.mustExist);
+  else if constexpr (OneOf<T, ImportedFile>)
+    codec(op.name, op.origin, op.mtimeSeconds, op.exported, op.newInode, op.replaced);
+  else if constexpr (OneOf<T, ImportOp>)
+    codec(op.directory, op.uid, op.gid, op.mode, op.layout, op.files, op.holders);
+  else if constexpr (OneOf<T, RemoveImportedOp>)
+    codec(op.unlink, op.origin, op.onlyReleased);
+  else if constexpr (OneOf<T, ForgetOriginsOp>)
+    codec(op.bucket, op.files);
+  else if constexpr (OneOf<T, BeginFillOp>)
+    codec(op.inode, op.origin, op.newInode, op.layout);
+  else if constexpr (OneOf<T, CommitFillOp>)
+    codec(op.inode, op.fill, op.origin);
+  else if constexpr (OneOf<T, ReleaseDataOp>)
+    codec(op.inode, op.origin);
+  else if constexpr (OneOf<T, BeginExportOp>)
+    codec(op.inode, op.bucket, op.key, op.attempt);
+  else if constexpr (OneOf<T, CommitExportOp>)
+    codec(op.inode, op.exportId, op.attempt, op.origin);
   else if constexpr (OneOf<T, LinkOp>)
     codec(op.inode, op.parent, op.name);
   else if constexpr (OneOf<T, UnlinkOp, RmdirOp>)

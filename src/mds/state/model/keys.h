@@ -5,6 +5,7 @@
 //   'L' inode directory hash:48 ordinal:16   a further name of a file (hard link)
 //   'X' inode name                       extended attribute
 //   'B' inode                            data of a file that is on the MDT
+//   'F' inode                            origin of a file in an S3 bucket: origin_record.h
 //   'O' 'i' inode session, 'O' 's' session inode    hold on an orphan, both ways round
 //   'W' 'i' inode session, 'W' 's' session inode    write mark, both ways round
 //   'S' 'r' session                      session record

@@ -58,6 +58,15 @@ Result<Outcome> run(const InterruptMoveOp& op, const Command& command, Txn& txn)
 Result<Outcome> run(const EndMoveOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const SplitComponentOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const HeatOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const StoreBucketLinkOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const ForgetOriginsOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const ImportOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const RemoveImportedOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const BeginFillOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const CommitFillOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const ReleaseDataOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const BeginExportOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const CommitExportOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BufferWritesOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BindSessionOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const StoreKeysOp& op, const Command& command, Txn& txn);
