@@ -41,6 +41,9 @@ interface ManagerService {
 
   awaitSpace @6 () -> ();
   # Replies when every active OST has reported its space again, or after 5 seconds.
+
+  bucketStatus @7 () -> (reply :Data);
+  # The Reply to `status` of bucket/buckets.capnp, for the health checks, which open no session. From feature level 13 on.
 }
 
 struct ScannedFile {
