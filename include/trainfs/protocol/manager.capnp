@@ -42,8 +42,9 @@ interface ManagerService {
   awaitSpace @6 () -> ();
   # Replies when every active OST has reported its space again, or after 5 seconds.
 
-  bucketStatus @7 () -> (reply :Data);
+  bucketStatus @7 (directories :List(UInt64)) -> (reply :Data, removed :List(UInt64));
   # The Reply to `status` of bucket/buckets.capnp, for the health checks, which open no session. From feature level 13 on.
+  # removed: those of the `directories` (at most 256, of this MDT) that do not exist any more.
 }
 
 struct ScannedFile {
