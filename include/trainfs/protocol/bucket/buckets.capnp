@@ -128,6 +128,7 @@ struct Request {
     importFiles :group {
       # The inode is a directory. Makes each entry a released file with that origin, or an empty file for an empty object. A
       # clean file whose origin has the same bucket and key but another ETag or version is replaced, as by a rename.
+      # The new file has the owners and permissions of the old one. Quotas apply as if `uid` created the files.
       # Reply: `outcomes`, one for each entry.
       entries @14 :List(Import);   # at most `importsMax`, with different names
       uid @15 :UInt32;
@@ -137,7 +138,8 @@ struct Request {
     }
 
     remove :group {
-      # The inode is a regular file. Removes its names unless it is dirty (EBUSY) or part of a snapshot (EROFS).
+      # The inode is a regular file. Removes its names. EROFS: it is part of a snapshot. EXDEV: another MDT has its name.
+      # EBUSY: it is open for writing or, without `onlyReleased`, is dirty or has several names.
       origin @19 :Origin;          # ESTALE if the file has another one
       onlyReleased @20 :Bool;      # ESTALE if it is not released
     }
@@ -202,6 +204,7 @@ struct Import {
   origin @1 :Origin;
   mtimeSeconds @2 :Int64;
   exported @3 :Bool;         # for the restore of a backup
+  mayReplace @4 :Bool;       # without it, the outcome is `differs` instead of `replaced`
 }
 
 struct ImportOutcome {
@@ -216,6 +219,7 @@ struct ImportOutcome {
     conflict @3;             # the name leads to something else, which stays
     failed @4;
     elsewhere @5;            # the directory is striped
+    differs @6;              # see Import.mayReplace
   }
 }
 

@@ -46,7 +46,7 @@ bool grows(const Operation& op, const View& view) {
       return action.kind != TreeAction::kRemove && action.kind != TreeAction::kUnseal;
     });
   return isOneOf<CreateOp, LinkOp, SetXattrOp, SetLayoutOp, InstantiateOp, SetQuotaOp, WriteOp,
-                 HoldDirectoryOp, CloneOp, CountTotalsOp>(op);
+                 HoldDirectoryOp, CloneOp, CountTotalsOp, ImportOp>(op);
 }
 
 kj::Exception deposed() {

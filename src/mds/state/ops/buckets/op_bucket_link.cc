@@ -1,13 +1,39 @@
+// The beginning and the end of a link between a directory and a bucket.
+#include "mds/state/namespace/buckets/imports.h"
+#include "mds/state/namespace/buckets/origins.h"
+#include "mds/state/namespace/inodes.h"
 #include "mds/state/ops/op_run.h"
 
 namespace trainfs::mds {
 
-Result<Outcome> run(const StoreBucketLinkOp& op, const Command& command, Txn& txn) {
-  return Errno(EOPNOTSUPP);
+Result<Outcome> run(const StoreBucketLinkOp& op, const Command& /*command*/, Txn& txn) {
+  const auto key = bucketLinkKey(op.link.bucket);
+  if (op.link.directory == kNoInode) {
+    txn.erase(key);
+    return Outcome{};
+  }
+  const auto links = bucketLinks(txn);
+  bool exists = false;
+  for (const auto& link : links) {
+    const bool isSameBucket = link.bucket == op.link.bucket;
+    if (isSameBucket != (link.directory == op.link.directory))
+      return Errno(op.mustExist ? ENOENT : EEXIST);
+    exists = exists || isSameBucket;
+  }
+  if (!exists && op.mustExist) return Errno(ENOENT);
+  if (!exists && links.size() >= kBucketLinksMax) return Errno(E2BIG);
+  txn.put(key, encodeBucketLink(op.link));
+  return Outcome{};
 }
 
-Result<Outcome> run(const ForgetOriginsOp& op, const Command& command, Txn& txn) {
-  return Errno(EOPNOTSUPP);
+Result<Outcome> run(const ForgetOriginsOp& op, const Command& /*command*/, Txn& txn) {
+  for (const InodeId inode : op.files) {
+    const auto record = findOrigin(txn, inode);
+    const auto file = findIntactInode(txn, inode);
+    if (record && record->origin.bucket == op.bucket && file && !decodeLayoutOf(*file).released)
+      txn.erase(originKey(inode));
+  }
+  return Outcome{};
 }
 
 }  // namespace trainfs::mds

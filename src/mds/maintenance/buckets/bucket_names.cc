@@ -1,0 +1,216 @@
+#include "mds/maintenance/buckets/bucket_names.h"
+
+#include <utility>
+
+#include "mds/cluster/services/mdt_table.h"
+#include "mds/cluster/services/own_commands.h"
+#include "mds/cluster/services/reaper.h"
+#include "mds/coordination/leases/outdated.h"
+#include "mds/maintenance/buckets/import_plan.h"
+#include "mds/maintenance/buckets/origin_scan.h"
+#include "mds/readers/readers.h"
+#include "mds/replica/net/wire.h"
+#include "mds/state/namespace/buckets/imports.h"
+#include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/namespace.h"
+#include "striping/layout.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr size_t kLinkSourceBytesMax = 2 * kKiB;
+
+BucketLink decodeLinkRequest(rpc::bucket::Link::Reader in) {
+  return {.bucket = std::string(text(in.getBucket())),
+          .directory = {in.getDirectory()},
+          .source = std::string(text(in.getSource()).substr(0, kLinkSourceBytesMax)),
+          .versioned = in.getVersioned(),
+          .refreshedSeconds = in.getRefreshedSeconds(),
+          .conflicts = in.getConflicts(),
+          .skipped = in.getSkipped()};
+}
+
+Layout layoutForImports(const View& view, InodeId directory, std::string_view ofRoot) {
+  auto layout = inheritedLayout(view, directory, ofRoot);
+  if (layout.components.empty()) layout = striping::defaultLayout();
+  layout.generation = 1;
+  return layout;
+}
+
+// The primary name of a file, if it may be removed.
+Result<UnlinkOp> planRemoval(const View& view, InodeId inode, const Origin& origin,
+                             bool onlyReleased) {
+  const auto file = findInode(view, inode);
+  if (!file || file->attributes.links == 0) return Errno(ENOENT);
+  if (auto allowed = mayRemoveImported(view, *file, origin, onlyReleased); !allowed)
+    return allowed.error();
+  const auto entry = entryAt(view, {file->parent, EntryPlace::fromCookie(file->place)});
+  if (!entry) return Errno(EXDEV);
+  return UnlinkOp{file->parent, std::string(parseEntryKey(entry->key).name)};
+}
+
+}  // namespace
+
+kj::Promise<int> BucketNames::serve(SessionId session, InodeId inode, Request::Reader request,
+                                    Reply::Builder reply) {
+  switch (request.which()) {
+    case Request::LINK:
+    case Request::REFRESHED: {
+      auto link = decodeLinkRequest(request.isLink() ? request.getLink() : request.getRefreshed());
+      if (link.directory == kNoInode) return EINVAL;
+      return storeLink({.link = std::move(link), .mustExist = request.isRefreshed()}, reply);
+    }
+    case Request::UNLINK:
+      return storeLink({.link = {.bucket = std::string(text(request.getUnlink()))}}, reply);
+    case Request::SCAN:
+      return scan(std::string(text(request.getScan().getBucket())), {request.getScan().getAfter()},
+                  request.getScan().getLists(), reply);
+    case Request::FORGET:
+      return forget(std::string(text(request.getForget().getBucket())),
+                    {request.getForget().getAfter()}, reply);
+    case Request::IMPORT_FILES:
+      return importFiles(session, inode, request.getImportFiles(), reply);
+    case Request::REMOVE:
+      return remove(session, inode, decodeBucketOrigin(request.getRemove().getOrigin()),
+                    request.getRemove().getOnlyReleased());
+    default:
+      return EINVAL;
+  }
+}
+
+kj::Promise<int> BucketNames::storeLink(StoreBucketLinkOp op, Reply::Builder reply) {
+  const auto& bucket = op.link.bucket;
+  if (!parts_.mdts.isHere(kRootInode) || bucket.empty() || bucket.size() > kBucketNameBytesMax)
+    co_return EINVAL;
+  const auto outcome = co_await parts_.commands.run(std::move(op));
+  if (outcome.error == E2BIG)
+    reply.setMessage(kj::str("a file system can have at most ", kBucketLinksMax, " links"));
+  co_return outcome.error;
+}
+
+kj::Promise<int> BucketNames::scan(std::string bucket, InodeId after, rpc::bucket::ScanList list,
+                                   Reply::Builder reply) {
+  const auto read = [bucket, after](const View& view) { return scanOrigins(view, bucket, after); };
+  const auto page = co_await parts_.readers.scan(read);
+  encode(page, list, reply);
+  co_return 0;
+}
+
+// The second reading finds the files that were released before the command.
+kj::Promise<int> BucketNames::forget(std::string bucket, InodeId after, Reply::Builder reply) {
+  const auto read = [bucket, after](const View& view) { return scanOrigins(view, bucket, after); };
+  auto page = co_await parts_.readers.scan(read);
+  ForgetOriginsOp op{.bucket = bucket};
+  for (const auto& file : page.files) op.files.push_back(file.inode);
+  if (!op.files.empty()) {
+    const auto outcome = co_await parts_.commands.run(op);
+    if (outcome.error != 0) co_return outcome.error;
+  }
+  page.files.clear();
+  const auto view = parts_.store.snapshot();
+  for (const InodeId inode : op.files)
+    if (auto file = findBucketFile(*view, inode); file && file->record)
+      page.files.push_back(*std::move(file));
+  encode(page, rpc::bucket::ScanList::ALL, reply);
+  co_return 0;
+}
+
+kj::Promise<int> BucketNames::importFiles(SessionId session, InodeId directory,
+                                          Request::ImportFiles::Reader request,
+                                          Reply::Builder reply) {
+  const auto entries = decodeImports(request.getEntries());
+  if (!entries) co_return entries.error().code();
+  auto hold = names_.hold();
+  for (const auto& entry : *entries) hold.name(directory, entry.file.name);
+  if (!hold.isFirst()) co_await hold.untilFirst();
+  const Readers::Touch touch = [directory, all = *entries](const View& view) {
+    (void)planImport(view, directory, all);
+  };
+  if (!parts_.readers.isInMemory(touch)) co_await parts_.readers.load(touch);
+
+  // The agent's own client cannot know what changes, so it is recalled like the others.
+  LeaseService::Claim claim(parts_.leases, kMdsItself);
+  auto plan = planImport(*parts_.store.snapshot(), directory, *entries);
+  while (plan && !plan->files.empty() && !mayChange(directory, std::move(plan->outdated), claim)) {
+    co_await awaitChange(directory, claim);
+    plan = planImport(*parts_.store.snapshot(), directory, *entries);
+  }
+  if (!plan) co_return plan.error().code();
+  if (!plan->files.empty()) {
+    ImportOp op{
+        .directory = directory,
+        .uid = request.getUid(),
+        .gid = request.getGid(),
+        .mode = request.getMode(),
+        .layout = layoutForImports(*parts_.store.snapshot(), directory, parts_.mdts.rootLayout()),
+        .files = std::move(plan->files)};
+    for (auto& file : op.files)
+      if (file.replaced != kNoInode) addHolders(file.replaced, hold, op.holders);
+    // New inode numbers must reach the log in their order.
+    const auto build = [&] {
+      for (auto& file : op.files) file.newInode = parts_.choices.newInode();
+      return Operation(op);
+    };
+    const auto outcome = co_await parts_.commands.runBuilt(build, session);
+    if (outcome.error != 0) co_return outcome.error;
+    parts_.reaper.kick();
+    const auto view = parts_.store.snapshot();
+    for (size_t i = 0; outcome.value != 0 && i < op.files.size(); ++i)
+      if (!view->get(inodeKey(op.files[i].newInode)))
+        plan->outcomes[plan->entries[i]] = {.error = static_cast<int>(outcome.value)};
+  }
+  auto outcomes = reply.initOutcomes(plan->outcomes.size());
+  for (size_t i = 0; i < plan->outcomes.size(); ++i) {
+    outcomes[i].setKind(plan->outcomes[i].kind);
+    outcomes[i].setError(plan->outcomes[i].error);
+    outcomes[i].setMdt(plan->outcomes[i].mdt);
+  }
+  co_return 0;
+}
+
+// Each round removes one name.
+kj::Promise<int> BucketNames::remove(SessionId session, InodeId file, Origin origin,
+                                     bool onlyReleased) {
+  for (;;) {
+    auto unlink = planRemoval(*parts_.store.snapshot(), file, origin, onlyReleased);
+    if (!unlink) co_return unlink.error() == Errno(ENOENT) ? 0 : unlink.error().code();
+    const InodeId directory = unlink->parent;
+    auto hold = names_.hold();
+    hold.name(directory, unlink->name);
+    if (!hold.isFirst()) co_await hold.untilFirst();
+    LeaseService::Claim claim(parts_.leases, kMdsItself);
+    while (!mayChange(directory, outdatedBy(*parts_.store.snapshot(), *unlink), claim))
+      co_await awaitChange(directory, claim);
+    const auto named = lookup(*parts_.store.snapshot(), directory, unlink->name);
+    if (!named || named->attributes.inode != file) co_return ESTALE;
+    addHolders(file, hold, unlink->holders);
+    RemoveImportedOp op{*std::move(unlink), origin, onlyReleased};
+    const auto outcome = co_await parts_.commands.run(std::move(op), session);
+    if (outcome.error != 0) co_return outcome.error;
+    parts_.reaper.kick();
+  }
+}
+
+bool BucketNames::mayChange(InodeId directory, Outdated outdated, LeaseService::Claim& claim) {
+  const bool isBusy = promised_.has(directory) || parts_.leases.holds().isHeld(directory);
+  return claim.covers(isBusy ? Outdated{} : std::move(outdated)) && !isBusy;
+}
+
+kj::Promise<void> BucketNames::awaitChange(InodeId directory, LeaseService::Claim& claim) {
+  if (auto& holds = parts_.leases.holds(); holds.isHeld(directory)) {
+    holds.recall(directory);
+    return holds.returned(directory);
+  }
+  if (promised_.has(directory)) return promised_.changed();
+  return parts_.leases.recall(claim).ignoreResult();
+}
+
+void BucketNames::addHolders(InodeId file, NamesInFlight::Hold& hold,
+                             std::vector<std::pair<InodeId, SessionId>>& holders) {
+  hold.doom(file);
+  for (const SessionId holder : parts_.sessions.holders(file)) holders.emplace_back(file, holder);
+  // An earlier release would take away what the holders are about to get.
+  parts_.commands.runWhatWaits();
+}
+
+}  // namespace trainfs::mds
