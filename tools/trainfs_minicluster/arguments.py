@@ -25,6 +25,7 @@ Without DIR, the directory is {DEFAULT_DIR} and the mount source is 127.0.0.1:/t
 
 NAME is mds0, mdt1, ..., ost0, ost1, ..., manager0, client0, ... Each node logs to DIR/log/NAME.log.
 `start DIR manager1` adds a standby manager.
+`start DIR agent0 --config FILE` adds an agent for the S3 buckets in FILE; see trainfs-bucket-agent(8).
 For kill, stop, start and pid, `mds` and `ost` name all nodes of that kind.
 
 `stop` and `down` exit with status 1 if a node had to be killed or crashed during shutdown. `down` also does so if
@@ -146,6 +147,7 @@ def parse() -> argparse.Namespace:
     for name in ("mount", "remount"):
         verbs[name].add_argument("path", metavar="PATH", help="the mount point")
     verbs["mount"].add_argument("-o", dest="options", default="", metavar="MOUNT_OPTIONS", help="mount options")
+    verbs["start"].add_argument("--config", metavar="FILE", help="for agent0, agent1, ...: the file with its buckets")
     verbs["status"].add_argument(
         "--json",
         action="store_true",

@@ -18,6 +18,7 @@ BUILD_FOLDERS = {
     "trainfs-oss": "src/oss",
     "trainfs-client": "src/fuse_client",
     "trainfs-manager": "src/manager",
+    "trainfs-bucket-agent": "src/bucket_agent",
     "mkfs.trainfs": "tools",
     "tfs": "tools/tfs",
 }
@@ -35,7 +36,8 @@ def program(name: str) -> str:
         return os.path.abspath(path)  # the nodes run in another directory
     if BUILD:
         raise Failure(f"{name} is neither in {BUILD} nor installed: build it first (ninja -C build)")
-    package = {"trainfs-client": "trainfs-client", "tfs": "trainfs-tools"}.get(name, "trainfs-server")
+    packages = {"trainfs-client": "trainfs-client", "tfs": "trainfs-tools", "trainfs-bucket-agent": name}
+    package = packages.get(name, "trainfs-server")
     raise Failure(f"{name} is not in {', '.join(OWN_DIRECTORIES)} or on PATH; install the package {package}")
 
 
