@@ -3,13 +3,14 @@ library_base_lib = static_library('library_base', 'base/options.cc', 'base/proce
 library_base_dep = declare_dependency(link_with: library_base_lib,
   dependencies: [client_options_dep, dependency('threads')])
 
-# The C interface of trainfs.h. The gateway links it statically.
+# The C interfaces of trainfs.h and agent/trainfs_agent.h. The gateway and tfs link it statically.
 library_lib = static_library('library',
   'ops/attributes.cc', 'ops/call.cc', 'ops/files.cc', 'ops/listing.cc', 'ops/names.cc', 'ops/paths.cc',
   'ops/placement.cc', 'ops/session.cc',
   'ops/batch.cc', 'api/attribute_api.cc', 'api/file_api.cc', 'api/handles.cc', 'api/name_api.cc', 'api/volume_api.cc',
+  'agent/bucket_call.cc', 'agent/capnp_json.cc', 'agent/inode_api.cc',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
-  dependencies: [client_core_dep, library_base_dep])
+  dependencies: [client_core_dep, library_base_dep, dependencies['nlohmann_json']])
 library_dep = declare_dependency(link_with: library_lib, dependencies: [client_core_dep, library_base_dep])
 
 # What keeps the shared library apart from its host; see docs/design/library.md.

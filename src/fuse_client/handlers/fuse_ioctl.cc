@@ -4,13 +4,17 @@
 
 #include <cerrno>
 #include <cstring>
+#include <memory>
 
+#include "client/file/bucket_calls.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/clone_ops.h"
 #include "fuse_client/handlers/fuse_cache.h"
+#include "fuse_client/handlers/fuse_handle.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
+#include "fuse_client/relay/bucket_relay.h"
 #include "protocol/cache_control.h"
 #include "protocol/move_control.h"
 #include "trainfs/protocol/ioctls.h"
@@ -118,6 +122,45 @@ void wantMdt(fuse_req_t req, fuse_ino_t directory, const void* in) {
   fuse_reply_ioctl(req, 0, nullptr, 0);
 }
 
+void replyToBucketCall(Request& request, const BucketReply& reply) {
+  const auto call = std::make_unique<BucketCall>();
+  const auto message = fitBucketReply(reply.message, call->message.size());
+  if (!message) return request.error(message.error().code());
+  call->error = reply.error;
+  call->messageBytes = message->copy(call->message.data(), call->message.size());
+  request.ioctlDone(std::as_bytes(std::span(call.get(), 1)));
+}
+
+// `file` is null for a directory.
+void relayBucketCall(fuse_req_t req, const fuse_file_info* file, const void* in) {
+  const auto request = Request::begin(req);
+  if (file == nullptr) return request->error(EISDIR);
+  const KernelHandle* handle = handleOf(*request, file);
+  if (handle == nullptr) return;
+  if (!handle->file.mappable) return request->error(EBADF);
+  const auto call = std::make_unique<BucketCall>();
+  std::memcpy(call.get(), in, sizeof *call);
+  if (call->messageBytes > call->message.size()) return request->error(EINVAL);
+  std::string message(call->message.data(), call->messageBytes);
+  const auto use = checkBucketRequest(message);
+  if (!use) return request->error(use.error().code());
+  if (*use == BucketRequestUse::kChanges &&
+      (request->mount().isReadOnly() || hasOnlyReadOnlyMounts(*request)))
+    return request->error(EROFS);
+  auto caller = request->identity().uid == 0 ? request->identity() : request->identityWithGroups();
+  auto& mds = request->client().mds();
+  const InodePtr inode = handle->file.inode;
+  auto send = [&mds, request, id = inode->id, caller = std::move(caller),
+               message = std::move(message)] {
+    bucketCall(mds, id.birthMdt(), id, caller, message, request->replyWith(replyToBucketCall));
+  };
+  // Until the last report of a closed file, the MDS takes it to be open for writing.
+  mds.hurry();
+  inode->access->shared([&mds, id = inode->id, send = std::move(send)](const Pass& /*turn*/) {
+    mds.afterLocalChanges(id, send);
+  });
+}
+
 void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info* file,
            unsigned kind, const void* in, size_t inBytes, size_t outBytes) {
   uint32_t flags;
@@ -155,6 +198,8 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
     return getDirectoryTotals(req, node, in);
   if (command == kIsCountedHere && inBytes == sizeof(uint64_t) && outBytes == inBytes)
     return checkCountedHere(req, node, in);
+  if (command == kBucketCall && inBytes == sizeof(BucketCall) && outBytes == inBytes)
+    return relayBucketCall(req, (kind & FUSE_IOCTL_DIR) != 0 ? nullptr : file, in);
   controlMount(req, node, command, in, inBytes, outBytes);
 }
 

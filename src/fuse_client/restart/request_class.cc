@@ -29,7 +29,8 @@ RequestClass classOfWrite(const fuse_write_in& write) {
 // Programs probe every file that they open, for example with TCGETS.
 RequestClass classOfIoctl(const fuse_ioctl_in& call) {
   if (call.cmd == kRestartClient) return RequestClass::kRestart;
-  if (call.cmd == kGetTotals || call.cmd == kIsCountedHere) return RequestClass::kRepeatable;
+  if (call.cmd == kGetTotals || call.cmd == kIsCountedHere || call.cmd == kBucketCall)
+    return RequestClass::kRepeatable;
   return call.in_size == 0 ? RequestClass::kRepeatable : RequestClass::kMutation;
 }
 

@@ -10,8 +10,10 @@ TRAINFS_SEED=$seed MDS=$(mds_address) MNT=$mnt CLUSTER=$cluster /usr/bin/python3
 evicted_nobody
 
 expect "" sh -c "nm -D --defined-only '$TRAINFS_LIBRARY' | awk '\$2 != \"A\" && \$3 !~ /^trainfs_/'"
-expect "$(grep -oE '\btrainfs_[a-z_]+\(' "$ROOT/include/trainfs.h" | tr -d '(' | sort -u)" \
-  sh -c "nm -D --defined-only --without-symbol-versions '$TRAINFS_LIBRARY' | awk '\$2 == \"T\" { print \$3 }' | sort"
+declared() { grep -oE '\btrainfs_[a-z_]+\(' "$ROOT/$1" | tr -d '(' | sort -u; }
+exported() { nm -D --defined-only "$TRAINFS_LIBRARY" | sed -n "s/.* T \(.*\)@@$1$/\1/p" | sort; }
+expect "$(declared include/trainfs.h)" exported TRAINFS_1
+expect "$(declared src/library/agent/trainfs_agent.h)" exported TRAINFS_PRIVATE
 ! grep -E 'libstdc|spdlog|libfmt|toml' <(ldd "$TRAINFS_LIBRARY") || fail "the library shares C++ libraries with its host"
 
 # The example of the manual page, built as its reader would.

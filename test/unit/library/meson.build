@@ -1,6 +1,6 @@
 # It is linked like the shared library, so that it has the wrapped calls.
 test('library',
-  executable('test_library', 'test_isolation.cc', 'test_options.cc',
+  executable('test_library', 'test_capnp_json.cc', 'test_isolation.cc', 'test_options.cc',
     dependencies: [isolation_dep, catch2], override_options: test_options),
   suite: ['unit', 'plain'])
 

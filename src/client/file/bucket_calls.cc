@@ -1,0 +1,69 @@
+#include "client/file/bucket_calls.h"
+
+#include <kj/debug.h>
+
+#include <utility>
+
+#include "client/mds/mds_question.h"
+#include "client/mds/mds_wire.h"
+
+namespace trainfs::client {
+namespace {
+
+// Hides the error from Question, which would drop the fields that come with it.
+template <typename Results>
+struct WithOwnError {
+  capnp::Response<Results> response;
+  static int getError() { return 0; }
+};
+
+template <typename T, typename Ask, typename Decode>
+void askAboutBucket(MdsClient& mds, uint16_t mdt, Ask ask, Decode decode, Answer<T> answer) {
+  auto call = makeQuestion<T>(
+      MdsCallKind::kOther,
+      [ask = std::move(ask)](rpc::Session::Client& session) {
+        return ask(session).then([]<typename Results>(capnp::Response<Results>&& response) {
+          return WithOwnError<Results>{std::move(response)};
+        });
+      },
+      [decode](const auto& reply) { return decode(reply.response); }, std::move(answer));
+  call->mdt = mdt;
+  call->waits = true;  // for an agent
+  mds.call(std::move(call));
+}
+
+RestoreReply decodeRestoreReply(rpc::Session::RestoreResults::Reader results) {
+  const bool isRestored = results.getError() == 0;
+  RestoreReply reply{isRestored ? decodeNode(results.getNode()) : Node{}, results.getError(),
+                     results.getMessage().cStr(), results.getTask()};
+  const bool hasData = reply.layout != nullptr && !reply.layout->released;
+  KJ_REQUIRE(!isRestored || hasData, "the restored file has no data");
+  return reply;
+}
+
+}  // namespace
+
+void bucketCall(MdsClient& mds, uint16_t mdt, InodeId inode, Identity caller, std::string request,
+                Answer<BucketReply> answer) {
+  auto ask = [inode, caller = std::move(caller),
+              message = std::move(request)](rpc::Session::Client& session) {
+    auto call = session.bucketCallRequest();
+    call.setInode(inode.value);
+    encodeIdentity(caller, call.initIdentity());
+    call.setRequest(kj::arrayPtr(message.data(), message.size()).asBytes());
+    return call.send();
+  };
+  const auto decode = [](rpc::Session::BucketCallResults::Reader results) {
+    return BucketReply{results.getError(), toString(results.getReply())};
+  };
+  askAboutBucket<BucketReply>(mds, mdt, std::move(ask), decode, std::move(answer));
+}
+
+void requestRestore(MdsClient& mds, InodeId inode, uint64_t task, Answer<RestoreReply> answer) {
+  auto ask = about(inode, &rpc::Session::Client::restoreRequest,
+                   [task](auto& request) { request.setTask(task); });
+  askAboutBucket<RestoreReply>(mds, inode.birthMdt(), std::move(ask), decodeRestoreReply,
+                               std::move(answer));
+}
+
+}  // namespace trainfs::client
