@@ -118,6 +118,13 @@ std::string checkComponent(const Component& component) {
   return checkOsts(component);
 }
 
+std::string checkReleased(const Layout& layout) {
+  if (layout.components.empty()) return "a released layout has no components";
+  if (anyInstantiated(layout)) return "a released layout cannot have chains";
+  if (layout.sharing != 0 || layout.source != kNoInode) return "a released layout cannot be shared";
+  return {};
+}
+
 }  // namespace
 
 uint64_t defaultStripeBytes(uint64_t endBytes) {
@@ -150,7 +157,7 @@ std::string checkLayout(const Layout& layout) {
     if (!error.empty()) return "component " + std::to_string(i + 1) + ": " + error;
     expectedStart = component.endBytes;
   }
-  return {};
+  return layout.released ? checkReleased(layout) : "";
 }
 
 std::optional<uint8_t> extensibleComponent(const Layout& layout) {
@@ -200,6 +207,7 @@ uint64_t bytesOnMdt(const Layout& layout, FileRange range) {
 }
 
 Split split(InodeId inode, const Layout& layout, FileRange range) {
+  assert(!layout.released);  // its data would count as holes
   Split result;
   uint64_t rangeEnd = addSaturating(range.offsetBytes, range.lengthBytes);
   for (size_t i = 0; i < layout.components.size(); i++) {

@@ -22,13 +22,14 @@ uint64_t defaultStripeBytes(uint64_t endBytes);
 
 // What is wrong with a layout, in words for the user; empty if nothing is. Checks component order
 // and gaps, stripe size and count limits, that ends are multiples of the stripe size, pool names,
-// and that chains and exists have stripeCount elements or none. All other functions here expect a
-// layout that passes.
+// that chains and exists have stripeCount elements or none, and that a released layout has no chains
+// and is not shared. All other functions here expect a layout that passes.
 std::string checkLayout(const Layout& layout);
 std::string checkPoolName(const std::string& pool);
 
 // The layout without its chains and generation, as a target for a move. Components that were split
-// because an OST was full are joined again. Requests for particular OSTs are dropped.
+// because an OST was full are joined again. Requests for particular OSTs are dropped. The result is
+// neither shared nor released.
 Layout shapeOf(const Layout& layout);
 
 // The component that can end early and continue on other OSTs: the last one with chains, unless the
@@ -39,12 +40,14 @@ std::optional<uint8_t> extensibleComponent(const Layout& layout);
 // writers).
 std::optional<uint8_t> componentAt(const Layout& layout, uint64_t offsetBytes);
 
-// What the MDT has of a file range: its beginning, or nothing.
+// What the MDT has of a file range: its beginning, or nothing. For a released layout it is what the
+// MDT would have after a restore.
 uint64_t bytesOnMdt(const Layout& layout, FileRange range);
 
 // Cuts a file range into object extents, in file order, but for what the MDT has of it. Stops at
 // the end of the last component.
 // Makes one extent per chunk when there are several stripes: ranges are to be of bounded length.
+// The layout must not be released: the caller has to restore the file first.
 struct Split {
   std::vector<ObjectExtent>
       extents;  // instantiated components only, ascending file offset, merged where adjacent

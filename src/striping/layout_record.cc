@@ -90,7 +90,7 @@ std::string encodeLayout(const Layout& layout) {
   const uint8_t version = versionOf(layout);
   bool withCopies = version >= kVersionWithCopies;
   writer.put(version).put(layout.generation);
-  if (version >= kVersionWithSharing) writer.put(layout.sharing).put(layout.source.value);
+  if (version == kVersionWithSharing) writer.put(layout.sharing).put(layout.source.value);
   writer.put(static_cast<uint8_t>(layout.components.size()));
   for (const Component& component : layout.components) encodeComponent(writer, component, withCopies);
   return writer.take();
@@ -105,7 +105,7 @@ Result<Layout> decodeLayout(std::string_view bytes) {
   if (version < kLayoutRecordVersion || version > kVersionReleased) return Errno(EPROTO);
   layout.released = version == kVersionReleased;
   layout.generation = reader.get<uint32_t>();
-  if (version >= kVersionWithSharing) {
+  if (version == kVersionWithSharing) {
     layout.sharing = reader.get<uint32_t>();
     layout.source.value = reader.get<uint64_t>();
     if (layout.source != kNoInode && !layout.isShared()) return Errno(EPROTO);
@@ -117,6 +117,10 @@ Result<Layout> decodeLayout(std::string_view bytes) {
   if (!reader.finished() || !checkLayout(layout).empty()) return Errno(EPROTO);
   if (versionOf(layout) != version) return Errno(EPROTO);  // each layout has one encoding
   return layout;
+}
+
+bool isReleasedRecord(std::string_view bytes) {
+  return !bytes.empty() && bytes.front() == kVersionReleased;
 }
 
 }  // namespace trainfs::striping

@@ -17,4 +17,7 @@ std::string encodeLayout(const Layout& layout);
 // EPROTO: damaged, of a newer version, or not passing checkLayout. Empty bytes: an empty layout.
 Result<Layout> decodeLayout(std::string_view bytes);
 
+// Layout::released, without decoding or checking the rest of the record.
+bool isReleasedRecord(std::string_view bytes);
+
 }  // namespace trainfs::striping

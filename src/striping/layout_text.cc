@@ -132,6 +132,7 @@ Component complete(Line line, uint64_t endBefore, StateFields state) {
 
 std::string parseInto(std::string_view text, StateFields state, Layout& layout) {
   constexpr std::string_view kGeneration = "generation=", kShared = "shared=";
+  constexpr std::string_view kReleased = "released=";
   if (text.size() > kLayoutTextBytesMax) return "the layout text is too long";
   bool first = true;
   while (!text.empty()) {
@@ -150,6 +151,12 @@ std::string parseInto(std::string_view text, StateFields state, Layout& layout) 
       auto value = row.substr(kShared.size());
       if (!parseNumber(value, source)) return "bad shared '" + std::string(value) + "'";
       if (state == StateFields::kKeep) layout.sharing = 1, layout.source = {source};
+      continue;
+    }
+    if (row.starts_with(kReleased) && layout.components.empty()) {
+      const auto value = row.substr(kReleased.size());
+      if (value != "0" && value != "1") return "bad released '" + std::string(value) + "'";
+      layout.released = state == StateFields::kKeep && value == "1";
       continue;
     }
     if (row.find_first_not_of(' ') == row.npos) continue;
@@ -200,6 +207,7 @@ std::string formatComponent(const Component& component) {
 std::string formatLayout(const Layout& layout) {
   std::string text = "generation=" + std::to_string(layout.generation);
   if (layout.isShared()) text += "\nshared=" + std::to_string(layout.source.value);
+  if (layout.released) text += "\nreleased=1";
   for (const Component& component : layout.components) text += "\n" + formatComponent(component);
   return text;
 }

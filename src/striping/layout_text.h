@@ -1,7 +1,8 @@
 // The text form of a layout: the value of the xattr trainfs.layout, and what `tfs` passes around.
 // One line per component:
 //   start=0 end=eof pattern=raid0 stripe_size=4194304 stripe_count=4 stripe_offset=-1 copies=1 pool=flash osts=0,1,2,3 chains=0,1,2,3 exists=1,1,0,0
-// preceded, when read, by a line `generation=N`. Written in this order, fields without a value left out;
+// preceded, when read, by a line `generation=N`, and `shared=INODE` or `released=1` if it is so.
+// Written in this order, fields without a value left out;
 // read in any order. Sizes accept K M G T P E suffixes; stripe_count and stripe_offset accept -1.
 // What is not given: start where the component before ends, end eof, pattern raid0, stripe_size 4 MiB or
 // the greatest power of two below that divides the end, stripe_count 1 or the number of osts,
@@ -22,8 +23,8 @@ inline constexpr size_t kLayoutTextBytesMax = kXattrValueBytesMax;
 
 std::string formatLayout(const Layout& layout);
 
-// generation, chains and exists say what is, not what is wanted: whoever sets a layout ignores them (they
-// are checked for form all the same), whoever shows one keeps them.
+// generation, shared, released, chains and exists say what is, not what is wanted: whoever sets a layout
+// ignores them (they are checked for form all the same), whoever shows one keeps them.
 enum class StateFields { kIgnore, kKeep };
 
 struct ParsedLayout {

@@ -23,6 +23,8 @@ uint64_t firstWithoutChains(const Layout& layout, FileRange range) {
 
 Search searchIn(InodeId inode, const Layout& layout, FileRange range, Sought sought,
                 bool onlyExisting) {
+  if (layout.released)
+    return {.firstBytes = sought == Sought::kData ? range.offsetBytes : range.endBytes()};
   Search search{.ranges = objectRanges(inode, layout, range, false),
                 .firstBytes = range.endBytes()};
   if (sought == Sought::kHole)

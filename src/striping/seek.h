@@ -1,5 +1,6 @@
 // SEEK_DATA and SEEK_HOLE of lseek(2) over a layout: which objects are to be asked for their next data or hole,
 // and where in the file that is. What no object has is a hole, and all that the MDT may have is data.
+// All of a released file is data.
 #pragma once
 
 #include <vector>
