@@ -1,5 +1,9 @@
 #include "mds/state/namespace/buckets/origins.h"
 
+#include "mds/state/model/seals.h"
+#include "mds/state/namespace/inodes.h"
+#include "striping/layout_record.h"
+
 namespace trainfs::mds {
 
 std::optional<OriginRecord> findOrigin(const View& view, InodeId file) {
@@ -9,6 +13,48 @@ std::optional<OriginRecord> findOrigin(const View& view, InodeId file) {
 
 void putOrigin(Txn& txn, InodeId file, const OriginRecord& record) {
   txn.put(originKey(file), encodeOrigin(record));
+}
+
+bool isReleased(const InodeRecord& record) {
+  return striping::isReleasedRecord(record.layout);
+}
+
+void markDirty(Txn& txn, InodeId file) {
+  auto record = findOrigin(txn, file);
+  if (!record || (record->dirty && record->attempt == 0)) return;
+  const auto inode = findIntactInode(txn, file);
+  record->dirty = !inode || !isReleased(*inode);
+  record->attempt = 0;
+  putOrigin(txn, file, *record);
+}
+
+void copyOrigin(Txn& txn, InodeId source, InodeId clone) {
+  auto record = findOrigin(txn, source);
+  if (!record) return;
+  record->exportId = record->attempt = 0;
+  putOrigin(txn, clone, *record);
+}
+
+// The export ID stays, because the object may be from an upload of the old file that lost its
+// commit.
+void inheritOrigin(Txn& txn, const InodeRecord& replaced, const InodeRecord& moved) {
+  if (!replaced.isRegular() || !moved.isRegular() || isReleased(moved)) return;
+  auto record = findOrigin(txn, replaced.attributes.inode);
+  if (!record || findOrigin(txn, moved.attributes.inode)) return;
+  record->dirty = true;
+  record->attempt = 0;
+  putOrigin(txn, moved.attributes.inode, *record);
+}
+
+bool haveSameOrigin(const View& view, InodeId one, InodeId other) {
+  const auto first = findOrigin(view, one);
+  if (!first || first->dirty) return false;
+  const auto second = findOrigin(view, other);
+  return second && !second->dirty && first->origin == second->origin;
+}
+
+bool isOriginSafe(const OriginRecord& record, const Attributes& file) {
+  return !record.origin.version.empty() || (!record.exported && !isSealed(file));
 }
 
 }  // namespace trainfs::mds
