@@ -26,6 +26,13 @@ enum TreeOption : uint8_t {
   kRemovesSeals = 8,   // kRemove: also unseals, and ignores the modes of the caller's directories
 };
 
+// What kCopy has copied, or kCompare has found equal, depends on a bucket. These are wire format
+// too.
+enum TreeReleased : uint8_t {
+  kHasReleasedFiles = 1,
+  kHasUnversionedFiles = 2,  // the origin of one of them has no version ID
+};
+
 inline constexpr size_t kTreeCursorBytesMax = 1088;
 inline constexpr size_t kTreePathBytesMax = 4095;
 
@@ -65,6 +72,7 @@ struct TreePage {
   std::string skipped;
   TreeTotals totals;
   std::vector<std::string> unsynced;  // layout records, each with its `source`
+  uint8_t released = 0;               // TreeReleased. TreeTotals cannot grow: an ioctl has it.
 };
 
 constexpr bool hasSource(TreeWork work) {

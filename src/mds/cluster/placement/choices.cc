@@ -75,6 +75,7 @@ void Choices::skipInodes(InodeId next) {
 
 Result<Layout> Choices::place(const Layout& requested, std::string_view node) {
   auto layout = requested;
+  layout.released = false;
   if (layout.components.empty()) layout.components = striping::defaultLayout().components;
   for (auto& component : layout.components) dropGoneOsts(component, osts_);
   layout.generation = std::max(layout.generation, 1U);

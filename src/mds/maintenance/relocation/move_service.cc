@@ -42,6 +42,8 @@ Refusal checkMovable(const View& view, const MoveRequest& request, const Node& f
   if ((request.ifGeneration != 0 && request.ifGeneration != file.layout().generation) ||
       (request.unshare && !file.layout().isShared()))
     return {ESTALE, "its layout has changed meanwhile"};
+  if (file.layout().released)
+    return {ENODATA, "its data is only in its bucket; run `tfs hsm_restore` on it first"};
   if (view.get(moveKey(request.id.inode))) return {EBUSY, "it is being moved already"};
   const size_t most = request.unshare ? kMovesWithUnsharingMax : kMovesMax;
   if (keysOf(view, kMovesPrefix, most).size() == most)

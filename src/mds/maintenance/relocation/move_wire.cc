@@ -38,7 +38,8 @@ kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall cal
   const auto in = call.getParams().getRequest();
   const auto record = in.getLayout().asChars();
   auto target = striping::decodeLayout({record.begin(), record.size()});
-  if (!target) co_return reply({.refusal = {EINVAL, "invalid layout"}}, call.getResults());
+  if (!target || target->released)
+    co_return reply({.refusal = {EINVAL, "invalid layout"}}, call.getResults());
   MoveRequest request{.id = idIn(in, session),
                       .target = *std::move(target),
                       .node = in.getNode().cStr(),

@@ -28,6 +28,8 @@ class CompareWalk final : public TreeWalk {
   void visit(Level& /*level*/, const std::string& name, Named source, Named target) override {
     if (!source.record || !target.record || !areEqual(*source.record, *target.record))
       return skip(name);
+    noteIfReleased(*source.record);
+    noteIfReleased(*target.record);
     if (!source.isDirectory()) return;
     if (!mayEnter(&*source.record, *target.record)) return skip(name);
     descend(

@@ -103,6 +103,9 @@ class CopyWalk final : public TreeWalk {
     else if (!target.exists || target.record->attributes.links != 1 ||
              !isCloneOf(file, *target.record))
       replace(level, name, file, target);
+    else
+      noteIfReleased(*target.record);
+    noteIfReleased(file);
     ++plan_.page.totals.files;
     plan_.page.totals.bytes += file.attributes.sizeBytes;
     if ((step_.options & kSyncsFiles) != 0 && file.isRegular()) noteIfUnsynced(file);

@@ -66,6 +66,7 @@ void encodeTreePage(const TreePage& page, rpc::Session::TreeStepResults::Builder
   out.setBytes(page.totals.bytes);
   out.setChanges(page.totals.changes);
   out.setDigest(page.totals.digest);
+  out.setReleased(page.released);
   auto unsynced = out.initUnsynced(page.unsynced.size());
   for (size_t i = 0; i < page.unsynced.size(); ++i) unsynced.set(i, bytes(page.unsynced[i]));
 }

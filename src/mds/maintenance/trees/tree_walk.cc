@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "mds/state/model/protection.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
 #include "trainfs/base/codec.h"
 
@@ -166,6 +167,13 @@ void TreeWalk::addRemoval(Level& level, const std::string& name, InodeId inode) 
 void TreeWalk::noteChange(Level& level) {
   ++level.changes;
   ++plan_.page.totals.changes;
+}
+
+void TreeWalk::noteIfReleased(const InodeRecord& file) {
+  if (!isReleased(file)) return;
+  const auto record = findOrigin(view_, file.attributes.inode);
+  plan_.page.released |= kHasReleasedFiles;
+  if (!record || record->origin.version.empty()) plan_.page.released |= kHasUnversionedFiles;
 }
 
 void TreeWalk::addCost(size_t bytes) {

@@ -64,6 +64,7 @@ class TreeWalk {
   void addRemoval(Level& level, const std::string& name, InodeId inode);
   void noteChange(Level& level);
   void addCost(size_t bytes);
+  void noteIfReleased(const InodeRecord& file);
   InodeId provisionalInode();
   Named find(const InodeRecord& directory, const std::string& name);
   Result<InodeRecord> loadTop(InodeId inode);

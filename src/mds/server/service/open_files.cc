@@ -93,6 +93,7 @@ kj::Promise<Result<Node>> Operations::instantiate(std::shared_ptr<Session> sessi
     auto layout = node->layout();
     if (!S_ISREG(node->attributes.mode) || component >= layout.components.size())
       co_return Errno(EINVAL);
+    if (layout.released) co_return Errno(ENODATA);
     auto& wanted = layout.components[component];
     if (wanted.instantiated()) break;
     auto chains = parts_.choices.chains(wanted, session->node);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/namespace.h"
@@ -77,18 +78,21 @@ void shareData(Txn& txn, InodeRecord& source, Layout layout, InodeRecord& clone,
     addHolder(txn, to, layout);
   } else {
     layout = striping::shapeOf(layout);
+    layout.released = isReleased(source);
     layout.generation = nextGeneration(txn, to, formerGeneration);
   }
   clone.layout = striping::encodeLayout(layout);
+  copyOrigin(txn, from, to);
 }
 
 bool haveSameData(const View& view, const InodeRecord& one, const InodeRecord& other) {
   const InodeId oneId = one.attributes.inode, otherId = other.attributes.inode;
   const auto first = decodeLayoutOf(one), second = decodeLayoutOf(other);
+  if (first.released || second.released) return haveSameOrigin(view, oneId, otherId);
   const bool hasObjects = striping::anyExists(first) || striping::anyExists(second);
   if (hasObjects && (first.generation != second.generation ||
                      first.objectInode(oneId) != second.objectInode(otherId)))
-    return false;
+    return haveSameOrigin(view, oneId, otherId);  // each may have been restored by itself
   return dataOf(view, oneId) == dataOf(view, otherId);
 }
 

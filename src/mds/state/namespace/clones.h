@@ -18,11 +18,11 @@ void replaceXattrs(Txn& txn, InodeId inode, const Xattrs& xattrs);
 bool isChanging(const View& view, InodeId file);
 // EMLINK: the objects have too many holders.
 Status mayShare(const View& view, InodeId file, const Layout& layout);
-// Gives the clone the data of the source, whose layout is `layout`. Stores the source if that
-// changes, but not the clone.
+// Gives the clone the data and the origin of the source, whose layout is `layout`. Stores the
+// source if that changes, but not the clone.
 void shareData(Txn& txn, InodeRecord& source, Layout layout, InodeRecord& clone,
                uint32_t formerGeneration);
-// True if the contents are equal without a look at the OSTs. The sizes are equal.
+// True if the contents are equal without a look at the OSTs or a bucket. The sizes are equal.
 bool haveSameData(const View& view, const InodeRecord& one, const InodeRecord& other);
 
 }  // namespace trainfs::mds

@@ -60,6 +60,7 @@ void cutData(Txn& txn, InodeId inode, uint64_t sizeBytes);
 // ---- orphans and write marks ----
 
 bool related(const View& view, Relation relation, SessionId session, InodeId inode);
+// A write mark makes a file with an origin dirty.
 void relate(Txn& txn, Relation relation, SessionId session, InodeId inode);
 void unrelate(Txn& txn, Relation relation, SessionId session, InodeId inode);
 void unrelateAll(Txn& txn, Relation relation, InodeId inode);

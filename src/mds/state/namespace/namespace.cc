@@ -10,6 +10,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/records.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/tables/access_time_table.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
@@ -35,6 +36,7 @@ Node toNode(const View& view, const InodeRecord& record, AccessTimeReader* times
 bool isAllOnMdt(const Node& node) {
   uint64_t size = node.attributes.sizeBytes;
   return S_ISREG(node.attributes.mode) && size != 0 &&
+         !striping::isReleasedRecord(node.layoutRecord) &&
          striping::bytesOnMdt(node.layout(), {0, size}) == size;
 }
 
@@ -144,6 +146,7 @@ Result<std::string> read(const View& view, InodeId inode) {
   auto record = loadInode(view, inode);
   if (!record) return record.error();
   if (!record->isRegular()) return Errno(EINVAL);
+  if (isReleased(*record)) return Errno(ENODATA);
   return dataOf(view, inode);
 }
 

@@ -72,7 +72,8 @@ inline constexpr size_t kReaddirBytesMax = 4 * kMiB;
 Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t entriesMax,
                         Listed listed = Listed::kNodes, bool mayOmitSnapshots = false);
 Result<std::string> readlink(const View& view, InodeId inode);  // EINVAL: not a symlink
-Result<std::string> read(const View& view, InodeId inode);  // see dataOf(). EINVAL: no regular file
+// See dataOf(). EINVAL: no regular file. ENODATA: it is released.
+Result<std::string> read(const View& view, InodeId inode);
 // The layout in text form (striping/layout_text.h) is read and set as this attribute; listxattr
 // does not show it. No other name may begin with "trainfs.". ENODATA: no such attribute.
 using striping::kLayoutXattr;

@@ -3,6 +3,7 @@
 #include <dirent.h>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
 #include "striping/layout.h"
@@ -56,7 +57,7 @@ bool isGarbageInUse(const View& view, std::string_view key) {
 }
 
 bool mayHaveOnMdt(const InodeRecord& record, size_t bytes) {
-  return record.isRegular() && bytes != 0 &&
+  return record.isRegular() && bytes != 0 && !isReleased(record) &&
          striping::bytesOnMdt(decodeLayoutOf(record), {0, bytes}) == bytes;
 }
 

@@ -8,6 +8,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
@@ -79,6 +80,8 @@ Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn) {
   replaceXattrs(txn, op.target, clonedXattrs(txn, op.caller, op.source));
   charge(txn, &before, &target->attributes, command.now);
   putInode(txn, *target);
+  // The session keeps its write mark, so only a seal keeps it from changing the clone.
+  if (!op.seal) markDirty(txn, op.target);
   logChange(txn, command, {.type = ChangeType::kLayout, .target = op.target});
   return Outcome{.inode = op.target};
 }
@@ -133,6 +136,7 @@ Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& tx
   touch(txn, attributes, command.now);
   charge(txn, &before, &attributes, command.now);
   putInode(txn, *record);
+  if (!adds && record->isRegular() && isChanging(txn, op.inode)) markDirty(txn, op.inode);
   logChange(txn, command, {.type = ChangeType::kSetattr, .target = op.inode});
   return Outcome{.inode = op.inode};
 }

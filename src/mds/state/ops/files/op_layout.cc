@@ -54,7 +54,7 @@ Status setFileLayout(const SetLayoutOp& op, const Command& command, Txn& txn, In
 Result<Outcome> run(const SetLayoutOp& op, const Command& command, Txn& txn) {
   auto record = loadInode(txn, op.inode);
   if (!record) return record.error();
-  if (!record->isDirectory() && !record->isRegular()) return Errno(EINVAL);
+  if ((!record->isDirectory() && !record->isRegular()) || op.layout.released) return Errno(EINVAL);
   if (auto allowed = maySetXattrs(*record); !allowed) return allowed.error();
   if (op.create && !record->layout.empty()) return Errno(EEXIST);
   if (op.replace && record->layout.empty()) return Errno(ENODATA);
@@ -74,6 +74,7 @@ Result<Outcome> run(const InstantiateOp& op, const Command&, Txn& txn) {
   auto layout = decodeLayoutOf(*record);
   if (!record->isRegular() || op.component >= layout.components.size()) return Errno(EINVAL);
   if (isSealEnforced(txn, record->attributes)) return Errno(EROFS);
+  if (layout.released) return Errno(ENODATA);
   auto& component = layout.components[op.component];
   // The client finds the shared layout in the reply, and gets objects of its own first.
   if (component.instantiated() || layout.isShared()) return Outcome{.inode = op.inode};

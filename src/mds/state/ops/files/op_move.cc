@@ -23,7 +23,7 @@ uint64_t endOnMdt(const Layout& layout) {
 }
 
 bool isValid(const Layout& layout) {
-  return !layout.components.empty() && striping::checkLayout(layout).empty();
+  return !layout.components.empty() && !layout.released && striping::checkLayout(layout).empty();
 }
 
 // A truncation or a size recovery is working on the objects of the present layout.
@@ -42,6 +42,7 @@ Result<Outcome> run(const BeginMoveOp& op, const Command& command, Txn& txn) {
   if (txn.get(moveKey(op.inode))) return Errno(EBUSY);
   const auto source = decodeLayoutOf(*record);
   if (source.generation != op.generation) return Errno(ECANCELED);
+  if (source.released) return Errno(ENODATA);
   if (!isValid(op.target) || striping::anyExists(op.target) ||
       endOnMdt(op.target) != endOnMdt(source))
     return Errno(EINVAL);

@@ -6,6 +6,7 @@
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/privileges.h"
 #include "mds/state/ops/op_run.h"
@@ -37,7 +38,10 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
   if (!record) return record.error();
   if (op.sizeBytes > kFileBytesMax || op.usedBytes > kFileBytesMax) return Errno(EFBIG);
   if (op.mtime.nanoseconds >= kNanosecondsPerSecond) return Errno(EINVAL);
-  if (isSealEnforced(txn, record->attributes)) {
+  // Its client restores a released file before the first write.
+  if (isReleased(*record) && (op.sizeBytes > record->attributes.sizeBytes || !op.exists.empty()))
+    return Errno(ENODATA);
+  if (isSealEnforced(txn, record->attributes) || isReleased(*record)) {
     if (!op.stillWriting) {
       unrelate(txn, Relation::kWriter, command.session, op.inode);
       logForBackups(txn, command, {.type = ChangeType::kClose, .target = op.inode});

@@ -13,6 +13,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/records.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/tables/access_time_table.h"
 #include "mds/state/namespace/inode_acls.h"
 #include "mds/state/namespace/inodes.h"
@@ -46,6 +47,10 @@ Status checkSize(const SetAttrOp& op, const InodeRecord& record) {
   if (!record.isRegular()) return Errno(EINVAL);
   if (op.sizeBytes > kFileBytesMax) return Errno(EFBIG);
   if ((op.mask & kCutObjects) && op.keepBytes > op.sizeBytes) return Errno(EINVAL);
+  const bool keepsData =
+      !(op.mask & (kSetSize | kCutObjects)) && op.sizeBytes <= record.attributes.sizeBytes;
+  const bool empties = (op.mask & kSetSize) && op.sizeBytes == 0;
+  if (isReleased(record) && !keepsData && !empties) return Errno(ENODATA);
   if (op.sizeBytes <= record.attributes.sizeBytes) return Done{};
   if (!striping::componentAt(decodeLayoutOf(record), op.sizeBytes - 1)) return Errno(EFBIG);
   return Done{};
@@ -123,11 +128,11 @@ void leaveLostOsts(Txn& txn, SessionId session, InodeRecord& record) {
   record.layout = striping::encodeLayout(layout);
 }
 
-// An emptied file needs no copy of the objects that it shares.
+// An emptied file needs no copy of the objects that it shares, and no restore.
 void leaveSharedObjects(Txn& txn, InodeRecord& record) {
   const auto inode = record.attributes.inode;
   const auto old = decodeLayoutOf(record);
-  if (!old.isShared()) return;
+  if (!old.isShared() && !old.released) return;
   putGarbage(txn, inode, old);
   auto layout = striping::shapeOf(old);
   layout.generation = nextGeneration(txn, inode, old.generation);
@@ -192,6 +197,7 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
   touch(txn, attributes, command.now);
   charge(txn, &before, &attributes, command.now);
   putInode(txn, *record);
+  if (cut || grows || (op.mask & kSetSize)) markDirty(txn, op.inode);
   if (cut) txn.erase(truncationKey(op.inode));
   if (auto type = changeType(op.mask)) logChange(txn, command, {.type = *type, .target = op.inode});
   return Outcome{.inode = op.inode};
@@ -215,6 +221,7 @@ Result<Outcome> run(const BeginTruncationOp& op, const Command& command, Txn& tx
               .now = command.now,
               .op = op.set};
   txn.put(truncationKey(op.set.inode), encodeCommand(set));
+  markDirty(txn, op.set.inode);
   return Outcome{.inode = op.set.inode};
 }
 

@@ -1,6 +1,7 @@
 // Data of a file that is on the MDT instead of on OSTs, by its layout. Logged and replicated as all
 // else, so it is durable when it is answered, and in order with whatever sets the file's size.
 #include "mds/state/accounting/quota.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/privileges.h"
 #include "mds/state/ops/op_run.h"
@@ -13,6 +14,7 @@ Result<Outcome> run(const WriteOp& op, const Command& command, Txn& txn) {
   auto record = loadInode(txn, op.inode);
   if (!record) return record.error();
   if (isSealEnforced(txn, record->attributes)) return Errno(EROFS);
+  if (isReleased(*record)) return Errno(ENODATA);
   FileRange range{op.offsetBytes, op.data.size()};
   if (range.lengthBytes == 0 ||
       striping::bytesOnMdt(decodeLayoutOf(*record), range) != range.lengthBytes)

@@ -6,6 +6,7 @@
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
@@ -188,6 +189,7 @@ void move(Txn& txn, Rename& rename, const Holders& holders, Time now) {
   putInode(txn, rename.moved);
   putDirectories(txn, rename, now);
   if (!rename.replaced) return;
+  inheritOrigin(txn, *rename.replaced, rename.moved);
   dropName(txn, *rename.replaced, placeOfEntry(rename.newKey));
   dropLink(txn, *std::move(rename.replaced), holders, now);
 }
