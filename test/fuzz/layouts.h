@@ -4,6 +4,7 @@
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 #include "striping/layout_text.h"
+#include "striping/seek.h"
 #include "target.h"
 
 namespace trainfs::fuzz {
@@ -18,7 +19,9 @@ inline std::vector<Layout> someLayouts() {
   grown.components.push_back(
       {.startBytes = 64 * kMiB, .stripeCount = kStripeCountAll, .pool = "flash"});
   Layout listed{.components = {{.stripeBytes = 64 * kKiB, .stripeCount = 3, .ostList = {4, 0, 2}}}};
-  return {Layout{}, plain, placed, grown, listed};
+  Layout released = plain;
+  released.released = true;
+  return {Layout{}, plain, placed, grown, listed, released};
 }
 
 // Every range is cut into pieces that cover it, in order, and each knows its way back.
@@ -26,6 +29,11 @@ inline void requireSound(const Layout& layout, uint64_t offset) {
   require(striping::checkLayout(layout).empty());
   offset &= kFileBytesMax;
   FileRange range{offset, std::min<uint64_t>(kMiB, kFileBytesMax - offset)};
+  if (layout.released) {
+    const auto search = striping::searchIn(InodeId{5}, layout, range, Sought::kData, false);
+    require(search.ranges.empty() && search.firstBytes == offset);
+    return require(!striping::anyInstantiated(layout) && !striping::shapeOf(layout).released);
+  }
   auto split = striping::split(InodeId{5}, layout, range);
   uint64_t covered = 0, last = 0;
   for (auto& extent : split.extents) {

@@ -4,6 +4,7 @@
 
 #include "mds/state/model/acl.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/model/origin_record.h"
 #include "mds/state/model/records.h"
 #include "mds/state/model/table_records.h"
 #include "mds/state/model/totals_record.h"
@@ -77,7 +78,9 @@ std::vector<std::string> fuzz::seeds() {
                            .tierRules = "rules",
                            .managerJobs = "jobs"}),
       totalsKey({TotalsKey::kIncoming, {{1}, 2}, 3}),
-      encodeTotals(TotalsRecord{.own = {.files = 1}, .passed = {{{2}, 3}, true, {.inUse = 4}}})};
+      encodeTotals(TotalsRecord{.own = {.files = 1}, .passed = {{{2}, 3}, true, {.inUse = 4}}}),
+      encodeOrigin({{"bucket", "a/key", "version", "etag", 1}, true, true, 2, 3, 4}),
+      encodeBucketLink({"bucket", {1}, "s3://bucket/", true, 2, 3, 4})};
   for (size_t i = 0; i < seeds.size(); ++i) seeds[i].insert(seeds[i].begin(), static_cast<char>(i));
   return seeds;
 }
@@ -125,7 +128,13 @@ void decodeAsTotals(std::string_view bytes) {
   (check(decodeTotals<Records>(bytes)), ...);
 }
 
+void decodeAsBucketRecords(std::string_view bytes) {
+  if (const auto record = decodeOrigin(bytes)) require(encodeOrigin(*record) == bytes);
+  if (const auto link = decodeBucketLink(bytes)) require(encodeBucketLink(*link) == bytes);
+}
+
 void decodeAs(uint8_t kind, std::string_view bytes) {
+  decodeAsBucketRecords(bytes);
   decodeAsTables(bytes);
   switch (kind) {
     case 0:

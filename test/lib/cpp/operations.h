@@ -32,6 +32,7 @@ inline std::vector<Operation> oneOfEachOperation() {
                 {{"key", "entry"}}}},
               {{19}},
               true};
+  const Origin origin{"bucket", "a/key", "version", "etag", 1};
   return {CreateOp{{1}, "n", S_IFREG | 0644, 022, 5, "t", false, true, true, true, {3}, layout},
           LinkOp{{1}, {2}, "n"},
           UnlinkOp{{1}, "n", holders},
@@ -108,7 +109,16 @@ inline std::vector<Operation> oneOfEachOperation() {
           CountTotalsOp{},
           PassTotalsOp{{{1}, {2}}},
           ReceiveTotalsOp{1, {{{{2}, 3}, {4, 5, 6, 7, 8, 9, 10, 11}}}, {{12}, 13}, {{14}, 15}},
-          AcknowledgeTotalsOp{{{{{1}, 2}, {3, 4, 5, 6, 7, 8, 9, 10}}}}};
+          AcknowledgeTotalsOp{{{{{1}, 2}, {3, 4, 5, 6, 7, 8, 9, 10}}}},
+          StoreBucketLinkOp{{"bucket", {1}, "s3://bucket/", true, 2, 3, 4}, true},
+          ImportOp{{1}, 2, 3, 0644, layout, {{"n", origin, 4, true, {5}, {6}}}, holders},
+          RemoveImportedOp{{{1}, "n", holders}, origin, true},
+          ForgetOriginsOp{"bucket", {{1}, {2}}},
+          BeginFillOp{{1}, origin, {2}, layout},
+          CommitFillOp{{1}, {2}, origin},
+          ReleaseDataOp{{1}, origin},
+          BeginExportOp{{1}, "bucket", "a/key", 2},
+          CommitExportOp{{1}, 2, 3, origin}};
 }
 
 }  // namespace trainfs::mds

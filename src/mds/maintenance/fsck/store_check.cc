@@ -9,6 +9,8 @@
 #include "mds/state/model/acl.h"
 #include "mds/state/model/command_record.h"
 #include "mds/state/model/table_records.h"
+#include "mds/state/namespace/buckets/origin_check.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
@@ -121,19 +123,29 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
       return visitTable(key, value);
     case 'E':
       return requireInode("heat belongs to a missing inode: inode", inodeIn(key));
-    case 'C':
-      if (key.starts_with(kChainsPrefix)) {
-        const auto row = decodeChainRow(value);
-        if (!row || row->id != chainOfKey(key))
-          problem("corrupt row of the chain table: chain", chainOfKey(key).value);
-      }
+    case 'F':
+      if (const char* wrong = problemOfOrigin(view_, inodeIn(key)))
+        problem(std::string(wrong) + ": inode", inodeIn(key).value);
       return;
+    case 'C':
+      return visitSetting(key, value);
     case 'A':
     case 'K':
     case 'V':
       return;
     default:
       problem("unknown key type", static_cast<uint8_t>(key[0]));
+  }
+}
+
+void StoreCheck::visitSetting(std::string_view key, std::string_view value) {
+  if (key.starts_with(kChainsPrefix)) {
+    const auto row = decodeChainRow(value);
+    if (!row || row->id != chainOfKey(key))
+      problem("corrupt row of the chain table: chain", chainOfKey(key).value);
+  } else if (key.starts_with(kBucketLinksPrefix) && !isIntactBucketLink(key, value)) {
+    problem("corrupt link to a bucket (after the repair, run `tfs bucket link` again): bytes",
+            value.size());
   }
 }
 
@@ -158,6 +170,9 @@ void StoreCheck::visitInode(std::string_view key, std::string_view value) {
   if (!(record.attributes.flags & kUncharged)) count(record.attributes);
   if (const auto key = holderKeyOf(record); key && !view_.get(*key))
     problem("file shares objects without a holder record: inode", inode.value);
+  if (isReleased(record) && !view_.get(originKey(inode)))
+    problem("released file has no origin (remove it, and run `tfs bucket refresh`): inode",
+            inode.value);
 }
 
 // Of a directory of another MDT this one has some names.

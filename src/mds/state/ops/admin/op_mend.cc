@@ -10,6 +10,8 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/model/acl.h"
+#include "mds/state/namespace/buckets/origin_check.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inode_numbers.h"
@@ -59,6 +61,11 @@ class Mender {
         return eraseUnless(!value.empty() && !isGarbageInUse(txn_, op_.key));
       case 'B':
         return mendData(value.size());
+      case 'F':
+        return mendOrigin(txn_, inodeIn(op_.key));
+      case 'C':
+        return eraseUnless(!op_.key.starts_with(kBucketLinksPrefix) ||
+                           isIntactBucketLink(op_.key, value));
       case 'T':
         return eraseUnless(isRegular(inodeIn(op_.key)));
       case 'H':
@@ -231,6 +238,7 @@ class Mender {
     if (!record || !mayHaveOnMdt(*record, bytes)) return txn_.erase(op_.key);
     record->attributes.sizeBytes = std::max(record->attributes.sizeBytes, uint64_t{bytes});
     putInode(txn_, *record);
+    markDirty(txn_, inodeIn(op_.key));
   }
 
   void mendRelation() {
