@@ -74,7 +74,7 @@ job_goes_on
 echo "-- the feature level rises on request"
 play upgrade.yml -e trainfs_raise_level=true
 expect "" restart_order
-[ "$(level)" -ge 12 ] || fail "the level is $(level)"
+[ "$(level)" -ge 13 ] || fail "the level is $(level)"
 job_goes_on
 play site.yml
 changed_nothing

@@ -19,7 +19,7 @@ source=$(mount_source)
 echo before >"$mnt/file"
 # The replicas and the second MDT were formatted by the same mkfs, and have not raised the level.
 until_true 60 levels_are "0/0 0/0"
-until_true 60 status_names "Nothing blocks level 12"
+until_true 60 status_names "Nothing blocks level 13"
 fails_with "already formatted" minicluster up --feature-level 1
 fails_with "already formatted" minicluster up --write-behind
 fails_with "requires feature level 11" "$tfs" set_param write-behind=on "$mnt"
@@ -49,18 +49,18 @@ until_true 60 "$tfs" upgrade --allow-down-osts "$source" &
 upgrade=$!
 until_true 60 "$tfs" mds transfer "$source"
 wait $upgrade
-until_true 60 levels_are "12/12 12/12"
-expect "trainfs is at feature level 12; the highest level is 12" "$tfs" upgrade "$mnt"
+until_true 60 levels_are "13/13 13/13"
+expect "trainfs is at feature level 13; the highest level is 13" "$tfs" upgrade "$mnt"
 "$tfs" upgrade --status --json "$mnt" | python3 -c '
 import json, sys
 status = json.load(sys.stdin)
-assert (status["level"], status["highest_level"], status["blockers"]) == (12, 12, []), status
-assert status["mdts"][1] == {"name": "trainfs-MDT0001", "floor": 12, "level": 12}, status'
+assert (status["level"], status["highest_level"], status["blockers"]) == (13, 13, []), status
+assert status["mdts"][1] == {"name": "trainfs-MDT0001", "floor": 13, "level": 13}, status'
 
 # The OST returns, a third MDT joins, and the level survives a crash.
 minicluster kill mdt1
 minicluster up --mdts 3 >/dev/null
-until_true 60 levels_are "12/12 12/12 12/12"
+until_true 60 levels_are "13/13 13/13 13/13"
 expect 0 counter "$mnt" write_behind.enabled
 set_write_behind 1 "$mnt"
 "$tfs" setstripe -c 2 -S 64K "$mnt/wide"

@@ -83,11 +83,11 @@ stop_load old0
 stop_load old1
 minicluster stop client0
 "$tfs" upgrade "$mnt"
-until_true 60 levels_are "12/12 12/12 12/12"
+until_true 60 levels_are "13/13 13/13 13/13"
 all_goes_on
 
 echo "-- old programs are refused"
-fails_with "it speaks version 16 of the protocol, not 4" old minicluster start client0
+fails_with "it speaks version 17 of the protocol, not 4" old minicluster start client0
 fails_with "another version of the protocol" "$old_build/tools/tfs/tfs" mds status "$source"
 minicluster kill mdt1 # Its last checkpoint may be older than the floor.
 fails_with "newer" timeout 60 "$old_build/src/mds/trainfs-mds" --listen=127.0.0.1:0 "$cluster/mdt1"

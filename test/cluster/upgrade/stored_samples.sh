@@ -130,7 +130,7 @@ has_its_contents
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "12/12 12/12"
+until_true 60 levels_are "13/13 13/13"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

@@ -80,8 +80,8 @@ class Model:
             "removed": [],
             "keys": [key(name, state="valid") for name in KEY_NAMES],
             "parameters": {"copies": 3, "write-behind": 1},
-            "level": 12,
-            "highest_level": 12,
+            "level": 13,
+            "highest_level": 13,
         }
         for name, survey in self.surveys.items():
             host = self.inventory().host(name)
