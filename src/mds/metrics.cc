@@ -55,6 +55,42 @@ void fillReaderMetrics(MetricsPage& page, const std::string& mdt, const ReaderSt
                readers.loopMajorFaults.value());
 }
 
+void fillBucketMetrics(MetricsPage& page, const std::string& mdt, const BucketStatistics& buckets) {
+  auto inState = [&](const char* state, const Gauge& count) {
+    page.gauge("trainfs_mds_bucket_tasks", "Number of tasks for bucket agents in each state.",
+               {{"mdt", mdt}, {"state", state}}, static_cast<double>(count.value()));
+  };
+  inState("queued", buckets.queued);
+  inState("running", buckets.running);
+  auto gauge = [&](const char* name, const char* help, const Gauge& value) {
+    page.gauge(name, help, {{"mdt", mdt}}, static_cast<double>(value.value()));
+  };
+  gauge("trainfs_mds_bucket_agents", "Number of bucket agents that take tasks.", buckets.agents);
+  gauge("trainfs_mds_bucket_blocked_files", "Number of released files that applications wait for.",
+        buckets.blockedFiles);
+  gauge("trainfs_mds_bucket_longest_wait_seconds",
+        "Longest time for which applications have been waiting for one released file.",
+        buckets.longestWaitSeconds);
+  auto counter = [&](const char* name, const char* help, const Counter& value) {
+    page.counter(name, help, {{"mdt", mdt}}, value.value());
+  };
+  counter("trainfs_mds_bucket_restored_files_total", "Number of files restored from buckets.",
+          buckets.restoredFiles);
+  counter("trainfs_mds_bucket_restored_bytes_total", "Size of the files restored from buckets.",
+          buckets.restoredBytes);
+  counter("trainfs_mds_bucket_released_files_total", "Number of files whose data was released.",
+          buckets.releasedFiles);
+  counter("trainfs_mds_bucket_exported_files_total", "Number of files exported to buckets.",
+          buckets.exportedFiles);
+  counter("trainfs_mds_bucket_prefetches_total", "Number of files queued for prefetching.",
+          buckets.prefetches);
+  counter("trainfs_mds_bucket_task_retries_total",
+          "Number of tasks that agents returned because a bucket was unreachable or throttled.",
+          buckets.retries);
+  counter("trainfs_mds_bucket_task_failures_total", "Number of tasks of bucket agents that failed.",
+          buckets.failures);
+}
+
 }  // namespace
 
 void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& statistics,
@@ -129,6 +165,7 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
   gauge("trainfs_mds_osts_serving", "Number of OSTs that are up.", number(statistics.ostsServing));
   fillChainMetrics(page, mdt, statistics);
   fillReaderMetrics(page, mdt, statistics.readers);
+  fillBucketMetrics(page, mdt, statistics.buckets);
   gauge("trainfs_mdt_capacity_bytes", "Size of the MDT's file system.",
         static_cast<double>(space.totalBytes));
   gauge("trainfs_mdt_available_bytes", "Free space available to the MDT.",

@@ -32,6 +32,14 @@ const char* changeName(size_t kind) {
   return kinds[static_cast<kj::uint>(kind)].getProto().getName().cStr();
 }
 
+void BucketStatistics::set(const BucketCounts& counts) {
+  queued.set(counts.queued);
+  running.set(counts.running);
+  blockedFiles.set(counts.blockedFiles);
+  longestWaitSeconds.set(counts.longestWaitSeconds);
+  agents.set(counts.agents);
+}
+
 void Statistics::setChains(const ChainCounts& counts) {
   chains.redundant.set(counts.redundant);
   chains.degraded.set(counts.degraded);

@@ -57,6 +57,18 @@ struct ChainNumbers {
 };
 using ChainCounts = ChainNumbers<uint64_t>;
 
+// Of the queue of tasks for bucket agents.
+template <typename Number>
+struct BucketNumbers {
+  Number queued{}, running{}, blockedFiles{}, longestWaitSeconds{}, agents{};
+};
+using BucketCounts = BucketNumbers<uint64_t>;
+struct BucketStatistics : BucketNumbers<Gauge> {
+  Counter restoredFiles, restoredBytes, releasedFiles, exportedFiles;
+  Counter prefetches, retries, failures;
+  void set(const BucketCounts& counts);
+};
+
 struct Statistics {
   static constexpr size_t kChangesMax = 32;  // kinds of rpc::Operation
 
@@ -65,6 +77,7 @@ struct Statistics {
   std::array<Timer, kChangesMax> changes;  // executes, by kind
   StorageTimers storage;
   ReaderStatistics readers;
+  BucketStatistics buckets;
 
   // Once a second.
   Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;

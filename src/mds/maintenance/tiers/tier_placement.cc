@@ -52,10 +52,10 @@ void TierService::place(Layout& layout, InodeId directory, std::string_view name
   if (table_.any()) applyRules(layout, directory, name, std::nullopt, std::nullopt);
 }
 
-void TierService::place(Layout& layout, InodeId file) {
+void TierService::place(Layout& layout, InodeId file, std::optional<uint64_t> sizeBytes) {
   if (!table_.any()) return;
   const auto record = findInode(*parts_.store.snapshot(), file);
-  if (record) applyRules(layout, *record, std::nullopt);
+  if (record) applyRules(layout, *record, sizeBytes);
 }
 
 bool TierService::needsNames(InodeId directory) {

@@ -31,8 +31,8 @@ class TierService {
   std::optional<kj::Promise<void>> fetchPathOf(InodeId directory);
   // Chooses the pools that the layout leaves open. `name` is empty for a file without one.
   void place(Layout& layout, InodeId directory, std::string_view name);
-  // The same for a new layout of an existing file.
-  void place(Layout& layout, InodeId file);
+  // The same for a new layout of an existing file, which will have that size.
+  void place(Layout& layout, InodeId file, std::optional<uint64_t> sizeBytes = std::nullopt);
   // True if the directory's files cannot be placed before their names are known.
   bool needsNames(InodeId directory);
   // True if the files of a new directory may be placed differently from those of its parent.

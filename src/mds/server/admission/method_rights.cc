@@ -87,8 +87,8 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
 
 // Methods of the administrative capabilities that only read or wait. All others are audited.
 constexpr std::array kQueries =
-    std::to_array<std::string_view>({"awaitGarbage", "awaitSpace", "follow", "lead", "list",
-                                     "paths", "scan", "scanFiles", "state", "status"});
+    std::to_array<std::string_view>({"awaitGarbage", "awaitSpace", "bucketStatus", "follow", "lead",
+                                     "list", "paths", "scan", "scanFiles", "state", "status"});
 
 using Method = capnp::InterfaceSchema::Method;
 

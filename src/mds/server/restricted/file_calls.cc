@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "mds/maintenance/buckets/request_rights.h"
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/readers/touch.h"
 #include "mds/server/access/object_rules.h"
@@ -332,6 +333,35 @@ kj::Promise<void> RestrictedSession::directoryTotals(DirectoryTotalsContext cont
     return inquiry.useDirectoryHere(directory, principal.caller(), kMayExecute, facts);
   };
   return check({"directoryTotals", directory, rule, setError(context)});
+}
+
+// ---- buckets ----
+
+// A write to a released file needs its data too.
+kj::Promise<void> RestrictedSession::restore(RestoreContext context) {
+  const InodeId inode{context.getParams().getInode()};
+  Steps steps{"restore", inode, dataAllows(inode, kGrantBoth), setError(context),
+              completeNode(context)};
+  steps.loadsPath = needsGrants();
+  return check(std::move(steps));
+}
+
+// The ordinary server checks the request's identity. It also refuses what needs an admin key, and
+// what is malformed.
+kj::Promise<void> RestrictedSession::bucketCall(BucketCallContext context) {
+  const InodeId inode{context.getParams().getInode()};
+  const auto right = rightNeededFor(text(context.getParams().getRequest()));
+  if (!right || right == BucketRight::kAdminister) return forward(*arrived_);
+  const auto rule = [inode, right](Inquiry& inquiry) {
+    Verdict verdict;
+    if (right != BucketRight::kRead) verdict = checkData(inquiry, inode, auth::kGrantWrite);
+    if (verdict.isAllowed() && right != BucketRight::kRelease)
+      verdict = checkData(inquiry, inode, auth::kGrantRead);
+    return verdict;
+  };
+  Steps steps{"bucketCall", inode, rule, setError(context)};
+  steps.loadsPath = needsGrants();
+  return check(std::move(steps));
 }
 
 }  // namespace trainfs::mds

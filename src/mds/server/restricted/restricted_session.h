@@ -72,6 +72,8 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> cloneFile(CloneFileContext context) override;
   kj::Promise<void> treeStep(TreeStepContext context) override;
   kj::Promise<void> directoryTotals(DirectoryTotalsContext context) override;
+  kj::Promise<void> restore(RestoreContext context) override;
+  kj::Promise<void> bucketCall(BucketCallContext context) override;
 
  private:
   // Calls whose checks wait; further ones fail with OVERLOADED.

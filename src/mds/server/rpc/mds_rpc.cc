@@ -190,7 +190,8 @@ class MdsRpc final : public rpc::Mds::Server {
     serverPeer_.identify("manager", "trainfs-manager or tfs rebalance");
     auto core = servingCore();
     return offer<rpc::ManagerService>(
-        context, makeManagerService(leaderOf(core), core->relocation->manager, core->osts));
+        context,
+        makeManagerService(leaderOf(core), core->relocation->manager, core->osts, *core->buckets));
   }
   kj::Promise<void> drainService(DrainServiceContext context) override {
     auto core = servingCore();

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "auth/rpc_stream.h"
+#include "mds/maintenance/buckets/bucket_service.h"
 #include "mds/replica/log/generation.h"
 #include "mds/replica/net/peer_stream.h"
 #include "mds/server/admission/peer_rules.h"
@@ -241,6 +242,7 @@ void Server::publish() {
   figures.osts.set(osts);
   figures.ostsServing.set(serving);
   figures.setChains(endpoint_->core ? endpoint_->core->cluster.chains.counts() : ChainCounts{});
+  figures.buckets.set(endpoint_->core ? endpoint_->core->buckets->tasks.counts() : BucketCounts{});
 }
 
 kj::Promise<void> Server::publishForever() {

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "auth/keyring.h"
+#include "mds/maintenance/buckets/bucket_service.h"
 #include "mds/maintenance/relocation/move_wire.h"
 #include "mds/maintenance/totals/totals_service.h"
 #include "mds/maintenance/trees/tree_service.h"
@@ -38,6 +39,7 @@ class SessionRpc final : public rpc::Session::Server {
         relocation_(*core->relocation),
         trees_(*core->trees),
         totals_(*core->totals),
+        buckets_(*core->buckets),
         grantEras_(*core->grantEras),
         osts_(core->osts),
         mdts_(core->cluster.mdts),
@@ -46,7 +48,9 @@ class SessionRpc final : public rpc::Session::Server {
         session_(std::move(session)),
         attachment_(attachment) {}
   ~SessionRpc() {
-    if (!leader_->isStopped()) service_.detached(*session_, attachment_);
+    if (leader_->isStopped()) return;
+    service_.detached(*session_, attachment_);
+    buckets_.tasks.detached(session_->id, attachment_);
   }
 
   // Every call runs under Leadership::guard(), unless it returns finished(). Cap'n Proto forks the
@@ -118,6 +122,11 @@ class SessionRpc final : public rpc::Session::Server {
     auto inFlight = kj::heap<InFlight>(*this, Call::kStatfs);
     co_await totals_.serve(session_, context);
     inFlight->answered(context.getResults().getError());
+  }
+  kj::Promise<void> restore(RestoreContext context) override;
+  kj::Promise<void> bucketCall(BucketCallContext context) override {
+    requireLive();
+    return buckets_.serve(session_, context).then([this] { requireLive(); });
   }
   kj::Promise<void> endMove(EndMoveContext context) override { return relocate(context); }
   kj::Promise<void> currentLayout(CurrentLayoutContext context) override {
@@ -236,6 +245,7 @@ class SessionRpc final : public rpc::Session::Server {
   RelocationServices& relocation_;
   TreeService& trees_;
   TotalsService& totals_;
+  BucketService& buckets_;
   GrantEraService& grantEras_;
   OstTable& osts_;
   MdtTable& mdts_;
@@ -434,7 +444,9 @@ kj::Promise<void> SessionRpc::open(OpenContext context) {
     co_await *turn;
     requireLive();
   }
-  auto node = co_await operations_.open(session_, file);
+  const bool isNewFill = file.writing && buckets_.transfers.opensFill(*session_, file.inode);
+  auto node = co_await (isNewFill ? operations_.getattr(session_, file.inode)
+                                  : operations_.open(session_, file));
   auto results = context.getResults(kAnswerSize);
   results.setShared(clients_.leases.openers().any(file.inode, session_->id));
   answer(inFlight, node, results);
@@ -478,6 +490,20 @@ kj::Promise<void> SessionRpc::instantiate(InstantiateContext context) {
   auto node =
       co_await operations_.instantiate(session_, {params.getInode()}, params.getComponent());
   answer(inFlight, node, context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::restore(RestoreContext context) {
+  requireLive();
+  TaskService::Restored restored{.error = EOPNOTSUPP};
+  if (const auto params = context.getParams(); buckets_.isActive())
+    restored = co_await buckets_.tasks.restore(session_->id, {params.getInode()}, params.getTask());
+  requireLive();
+  auto results = context.getResults(kAnswerSize);
+  encodeRefusal(restored, results);
+  results.setTask(restored.task);
+  if (restored.error != 0) co_return;
+  sendChainsOf(restored.node);
+  encode(restored.node, results.initNode());
 }
 
 kj::Promise<void> SessionRpc::wrote(WroteContext context) {

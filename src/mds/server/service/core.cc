@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "mds/cluster/replication/chain_follower.h"
+#include "mds/maintenance/buckets/bucket_service.h"
 #include "mds/maintenance/totals/totals_service.h"
 #include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/maintenance/trees/tree_service.h"
@@ -103,7 +104,9 @@ Core::Core(const Parts& parts, ServerOptions options)
                                           [this] { operations.notePathChange(); })),
       totals(std::make_unique<TotalsService>(
           policyParts(), crossMdt.peerFinder(leader.mdtIndex),
-          [this](uint16_t mdt) -> TotalsPeer& { return crossMdt.links.totalsOf(mdt); })) {
+          [this](uint16_t mdt) -> TotalsPeer& { return crossMdt.links.totalsOf(mdt); })),
+      buckets(std::make_unique<BucketService>(policyParts(), mutations.names, crossMdt.promised,
+                                              relocation->tiers, leader.statistics)) {
   connectServices();
   startTasks();
   crossMdt.coordinator.begin();
@@ -159,6 +162,9 @@ void Core::startTasks() {
   tasks.add(crossMdt.participant.run());
   tasks.add(crossMdt.quotas.run());
   tasks.add(totals->run());
+  tasks.add(buckets->tasks.runTicks());
+  tasks.add(buckets->tasks.runPrefetches());
+  tasks.add(buckets->transfers.run());
   tasks.add(unchargeOldSnapshots(policyParts()));
   tasks.add(runClockVotes(mutations.choices.clock(), osts, leader.timer, leader.options));
 }

@@ -37,6 +37,7 @@ namespace trainfs::mds {
 
 class AccessService;
 struct ActivityState;
+class BucketService;
 class GrantEraService;
 class KeyService;
 struct PolicyParts;
@@ -137,6 +138,7 @@ class Core final {
   Operations operations;
   const std::unique_ptr<TreeService> trees;
   const std::unique_ptr<TotalsService> totals;
+  const std::unique_ptr<BucketService> buckets;
 
  private:
   PolicyParts policyParts();

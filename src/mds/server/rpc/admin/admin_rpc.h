@@ -23,7 +23,7 @@ capnp::Capability::Client makeDrainService(LeadershipPtr leader, DrainService& d
 capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices,
                                          std::shared_ptr<RefusedKeys> refused);
 capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerService& manager,
-                                             OstTable& osts);
+                                             OstTable& osts, BucketService& buckets);
 capnp::Capability::Client makeTierService(LeadershipPtr leader, TierService& tiers, OstTable& osts,
                                           Operations& operations);
 

@@ -9,21 +9,24 @@
 #include "manager.capnp.h"
 #include "mds/cluster/chains/table.h"
 #include "mds/cluster/map/cluster_map.h"
+#include "mds/maintenance/buckets/bucket_service.h"
 #include "mds/maintenance/manager/inode_scan.h"
 #include "mds/maintenance/manager/manager_service.h"
+#include "mds/readers/touch.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/rpc/admin/admin_rpc.h"
 #include "mds/server/rpc/leader_rpc.h"
 #include "mds/state/namespace/inodes.h"
 #include "protocol/manager_wire.h"
+#include "trainfs/protocol/bucket/bucket_message.h"
 
 namespace trainfs::mds {
 namespace {
 
 class ManagerRpc final : public LeaderRpc<rpc::ManagerService> {
  public:
-  ManagerRpc(LeadershipPtr leader, ManagerService& manager, OstTable& osts)
-      : LeaderRpc(std::move(leader)), manager_(manager), osts_(osts) {}
+  ManagerRpc(LeadershipPtr leader, ManagerService& manager, OstTable& osts, BucketService& buckets)
+      : LeaderRpc(std::move(leader)), manager_(manager), osts_(osts), buckets_(buckets) {}
   ~ManagerRpc() { manager_.disconnected(this); }
 
   kj::Promise<void> lead(LeadContext context) override {
@@ -103,6 +106,22 @@ class ManagerRpc final : public LeaderRpc<rpc::ManagerService> {
     return manager_.awaitSpace();
   }
 
+  kj::Promise<void> bucketStatus(BucketStatusContext context) override {
+    const auto asked = context.getParams().getDirectories();
+    KJ_REQUIRE(asked.size() <= kBucketLinksMax, "too many directories");
+    std::vector<InodeId> directories;
+    for (const uint64_t directory : asked) directories.push_back({directory});
+    if (auto pages = leader_->readers.prefetch(touchInodes, directories)) co_await *pages;
+    std::vector<uint64_t> removed;
+    for (const InodeId directory : directories)
+      if (!loadLinkedDirectory(*leader_->store.snapshot(), directory))
+        removed.push_back(directory.value);
+    capnp::MallocMessageBuilder reply;
+    buckets_.describe(reply.initRoot<rpc::bucket::Reply>());
+    context.getResults().setReply(bytes(encodeBucketMessage(reply)));
+    context.getResults().setRemoved(kj::arrayPtr(std::as_const(removed).data(), removed.size()));
+  }
+
  private:
   void requireMdt0() const {
     KJ_REQUIRE(leader_->mdtIndex == 0, "this server does not serve MDT0000");
@@ -128,13 +147,15 @@ class ManagerRpc final : public LeaderRpc<rpc::ManagerService> {
 
   ManagerService& manager_;
   OstTable& osts_;
+  BucketService& buckets_;
 };
 
 }  // namespace
 
 capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerService& manager,
-                                             OstTable& osts) {
-  return rpc::ManagerService::Client(kj::heap<ManagerRpc>(std::move(leader), manager, osts));
+                                             OstTable& osts, BucketService& buckets) {
+  return rpc::ManagerService::Client(
+      kj::heap<ManagerRpc>(std::move(leader), manager, osts, buckets));
 }
 
 }  // namespace trainfs::mds
