@@ -83,6 +83,7 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
         afterAbandoned(inode, std::move(next));
       }) {
   inodes_.onUnkept([this](InodeId inode) { upper_->invalidatePagesLater(inode); });
+  if (softTimeout_) files_.restores().setTimeout(*softTimeout_);
   data_->onStaleSession([this] { mds_->checkSession(); });
 }
 
@@ -102,6 +103,7 @@ void Client::stop() {
   if (!std::exchange(isRunning_, false)) return;
   reporter_.stop();
   activity_->stop();
+  files_.restores().stop();
   alarms_.stop();
   if (diskCache_) diskCache_->stop();
   // What one of them still answers may ask the other, so both objects stay until both have stopped.

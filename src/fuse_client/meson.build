@@ -7,7 +7,8 @@ fuse_support_lib = static_library('fuse_support',
   'kernel/name_leases.cc', 'kernel/thread_progress.cc', 'kernel/page_invalidator.cc', 'kernel/page_use.cc',
   'move/move_jobs.cc', 'move/move_rights.cc', 'relay/bucket_relay.cc', 'relay/relay.cc',
   'restart/channel.cc', 'restart/mount_records.cc', 'restart/request_class.cc', 'restart/request_journal.cc',
-  'restart/restart_reply.cc', 'throttle/throttle.cc', 'sizes/resizes.cc', 'sizes/size_refresh.cc',
+  'restart/restart_reply.cc', 'throttle/restore_waits.cc', 'throttle/throttle.cc',
+  'sizes/resizes.cc', 'sizes/size_refresh.cc',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
   dependencies: [client_core_dep, client_options_dep, metrics, mounting])
 fuse_support_dep = declare_dependency(link_with: fuse_support_lib, dependencies: [client_core_dep, client_options_dep, metrics])

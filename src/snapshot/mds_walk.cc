@@ -74,6 +74,7 @@ MdsWalkResult walkAtMds(const MdsWalk& walk) {
     if (isFirstStep && declinesWalk(error)) return {kDeclined};
     if (error != 0) failToWalk(walk, error);
     result.totals += call->totals;
+    result.released |= call->released;
     if (walk.progress != nullptr) walk.progress->look(call->totals.entries);
     if (call->skipped.front() != '\0') walk.onSkipped(call->skipped.data());
   } while (call->cursorBytes != 0);

@@ -34,6 +34,7 @@ struct MdsWalkResult {
   };
   End end = End::kComplete;
   TreeTotals totals = {};
+  uint8_t released = 0;  // TreeReleased
 };
 
 MdsWalkResult walkAtMds(const MdsWalk& walk);

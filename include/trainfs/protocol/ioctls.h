@@ -52,12 +52,14 @@ struct TreeStepCall {
   int64_t mtimeSeconds = 0;
   uint32_t mtimeNanoseconds = 0;
   TreeWork work = TreeWork::kCompare;
-  uint8_t options = 0;
+  uint8_t options : 6 = 0;
+  uint8_t released : 2 = 0;  // of the reply. The mount ignores it in a request.
   uint16_t cursorBytes = 0;  // the reply replaces the cursor, and sets the rest
   std::array<char, kTreeCursorBytesMax> cursor = {};
   TreeTotals totals;
   std::array<char, kTreePathBytesMax + 1> skipped = {};
 };
+static_assert(sizeof(TreeStepCall) == 5272, "the size is part of the ioctl's number");
 inline constexpr unsigned kTreeStep = _IOWR('t', 0x7e, TreeStepCall);
 
 // On any directory, with the index of an MDT. Returns when no write grant from before reaches an

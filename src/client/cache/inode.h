@@ -148,6 +148,8 @@ struct Inode {
   void invalidate(Instant now) REQUIRES(mutex) { changedAt = now, known = false; }
   // No other client writes it, or will before this one has been asked.
   bool isLent() const REQUIRES(mutex) { return lease != kNoInode; }
+  // Its data is only in a bucket, as far as this client knows.
+  bool isReleased() const REQUIRES(mutex) { return layout && layout->released; }
   bool hasValidAcls() const REQUIRES(mutex) { return isCached() && aclsAt == changedAt; }
   // This client writes it, or the MDS has yet to learn that the writing has ended.
   bool isWrittenHere() const REQUIRES(mutex) {

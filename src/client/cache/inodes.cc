@@ -264,7 +264,8 @@ void Inodes::adopt(Inode& inode, const Node& node) {
   inode.recent = true;
   inode.attributes = node.attributes;
   inode.layout = layoutKnowing(inode, node);
-  inode.data = node.data;
+  // Empty data would read as zeros after the restore.
+  inode.data = node.layout && node.layout->released ? nullptr : node.data;
   inode.known = true;
   inode.kept = node.lease != kNoInode;
   if (inode.kept) delegations_.move(inode.id, std::exchange(inode.lease, node.lease), node.lease);

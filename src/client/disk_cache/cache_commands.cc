@@ -89,6 +89,8 @@ void DiskCache::beginCommand(const CommandPtr& command) {
                                      privileged = command->privileged](CacheCall& call) {
             return stepOfRemoval(*store, file, privileged, call);
           });
+        if (op != CacheOp::kQuery && seemsReleased(*command->inode))
+          return command->answer(Errno(kFileIsReleased));
         const auto snapshot = snapshotOf(*command->inode);
         if (!snapshot) return command->answer(Errno(EBUSY));
         if (op != CacheOp::kQuery) return warm(command, *snapshot);

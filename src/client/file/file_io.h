@@ -15,12 +15,14 @@ class FileIo {
          AppendTurns& appendTurns, Outstanding& recalls, Alarms& alarms,
          FileWrites::ForgetMode forgetMode)
       : context_{mds, data, inodes, coherence, recalls, alarms},
-        writes_(context_, reports_, attributes_, layouts_, appendTurns, std::move(forgetMode)) {}
+        writes_(context_, reports_, attributes_, restores_, layouts_, appendTurns,
+                std::move(forgetMode)) {}
 
   const IoContext& context() const { return context_; }
   WriteBack& writeBack() { return context_.writeBack; }
   FileReports& reports() { return reports_; }
   FileAttributes& attributes() { return attributes_; }
+  FileRestores& restores() { return restores_; }
   FileLayouts& layouts() { return layouts_; }
   FileSync& syncs() { return syncs_; }
   FileReads& reads() { return reads_; }
@@ -32,9 +34,10 @@ class FileIo {
   IoContext context_;
   FileReports reports_{context_};
   FileAttributes attributes_{context_, reports_};
+  FileRestores restores_{context_};
   FileLayouts layouts_{context_, attributes_};
   FileSync syncs_{context_, reports_, layouts_};
-  FileReads reads_{context_, attributes_, layouts_};
+  FileReads reads_{context_, attributes_, restores_, layouts_};
   FileWrites writes_;
   FileChanges changes_{context_, reports_, attributes_, layouts_, writes_};
   FileHandles handles_{context_, reports_, attributes_, layouts_, reads_};

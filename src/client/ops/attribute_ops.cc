@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/heat/read_heat.h"
+#include "client/ops/data_ops.h"
 #include "client/ops/local_attributes.h"
 #include "client/ops/mutation.h"
 #include "striping/directory_stripes.h"
@@ -64,6 +65,9 @@ void startChange(const AttributeChangePtr& change) {
     if (!started) return change->answer(started.error());
     auto replied = [change, inDoubt = *started](const Result<Inodes::Taken>& taken) {
       if (taken.errnoOrZero() == EHOSTDOWN) return retryWhenOstsAreUp(change);
+      if (taken.errnoOrZero() == kFileIsReleased)
+        return repeatAfterRestore(change->call, change->inode, nullptr, change->answer,
+                                  [change] { startChange(change); });
       change->answer(taken);
     };
     change->call->client().files().changes().setAttributes(

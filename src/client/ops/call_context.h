@@ -48,6 +48,8 @@ class CallContext {
   virtual bool isLastAttempt() { return false; }
   // Holds a file open for the rest of that last attempt.
   virtual void holdOpen(const InodePtr& inode, const Answer<Done>& answer) { answer(Done{}); }
+  // The call is about to wait for a restore, and holds the result meanwhile. Null: too many wait.
+  virtual std::shared_ptr<void> admitRestoreWait() { return std::make_shared<bool>(); }
 
  private:
   Client& client_;

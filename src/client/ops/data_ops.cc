@@ -55,6 +55,42 @@ ReadAhead::Reader readerOf(const ReadRequest& request) {
   return request.fillsPageCache ? ReadAhead::Reader::kCached : ReadAhead::Reader::kUncached;
 }
 
+// A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
+// another client has begun to write the file. That client then has the pages recalled after each
+// write. If that cannot be arranged, the pages are dropped as soon as they have been read: the
+// invalidation waits in the kernel for the reply to the read.
+void readOrRestore(const CallPtr& call, const InodePtr& inode, ReadRequest request,
+                   Answer<ReadAhead::Parts> answer) {
+  auto& client = call->client();
+  const bool fillsPageCache = request.fillsPageCache;
+  const FileRange range{request.offsetBytes, request.buffer.size()};
+  auto start = [&client, call, inode, request = std::move(request),
+                answer = std::move(answer)](Result<bool> mustDropPages) mutable {
+    if (!mustDropPages) return answer(mustDropPages.error());
+    auto finish = [call, inode, drop = *mustDropPages, request,
+                   answer = std::move(answer)](Result<ReadAhead::Parts> parts) {
+      if (parts.errnoOrZero() == kFileIsReleased)
+        return repeatAfterRestore(call, inode, request.transfer, answer,
+                                  [=] { readOrRestore(call, inode, request, answer); });
+      if (!parts) return answer(parts);
+      if (drop) call->client().upperCache().invalidatePagesLater(inode->id);
+      call->client().accessTimes().read(inode, request.flags);
+      answer(parts);
+    };
+    const auto reader = readerOf(request);
+    client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(finish),
+                            request.transfer, request.retain);
+    if (reader == ReadAhead::Reader::kCached)
+      client.openAhead().read(*inode, request.buffer.size());
+  };
+  auto prepare = [&client, inode, fillsPageCache, start = std::move(start)]() mutable {
+    if (!fillsPageCache) return start(false);
+    client.files().reads().fill(inode, std::move(start));
+  };
+  if (inode->writes.isIdle()) return prepare();
+  inode->writes.beforeRead(range, fillsPageCache, makeWaiter(std::move(prepare)));
+}
+
 // If the file did not end where the upper cache believed, its pages there are stale.
 void append(Client& client, const InodePtr& inode, const WriteRequest& request,
             Answer<size_t> answer) {
@@ -147,41 +183,24 @@ std::function<void()> withdrawal(Client& client, const InodePtr& inode, const Tr
   };
 }
 
-// A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
-// another client has begun to write the file. That client then has the pages recalled after each
-// write. If that cannot be arranged, the pages are dropped as soon as they have been read: the
-// invalidation waits in the kernel for the reply to the read.
+void awaitRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
+                  Answer<Done> answer) {
+  auto place = call->admitRestoreWait();
+  if (!place) return answer(Errno(ENOBUFS));
+  if (transfer) transfer->exchangePlace(std::exchange(place, nullptr));
+  auto isUnwanted = [call, place = std::move(place), unwanted = unwantedOf(transfer)] {
+    return mayHaveChanged(unwanted) || call->hasGivenUp();
+  };
+  call->client().files().restores().wait(inode, std::move(isUnwanted), std::move(answer));
+}
+
 void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
           Answer<ReadAhead::Parts> answer) {
   auto& client = call->client();
-  const bool fillsPageCache = request.fillsPageCache;
-  const FileRange range{request.offsetBytes, request.buffer.size()};
-  call->onGiveUp(withdrawal(client, handle.inode, request.transfer, Direction::kRead));
-  client.heat().read(*handle.inode, range, request.flags);
-  auto start = [&client, inode = handle.inode, request = std::move(request),
-                answer = std::move(answer)](Result<bool> mustDropPages) mutable {
-    if (!mustDropPages) return answer(mustDropPages.error());
-    auto finish = [&client, inode, drop = *mustDropPages, flags = request.flags,
-                   answer = std::move(answer)](Result<ReadAhead::Parts> parts) {
-      if (!parts) return answer(parts);
-      if (drop) client.upperCache().invalidatePagesLater(inode->id);
-      client.accessTimes().read(inode, flags);
-      answer(parts);
-    };
-    const auto reader = readerOf(request);
-    client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(finish),
-                            request.transfer, request.retain);
-    if (reader == ReadAhead::Reader::kCached)
-      client.openAhead().read(*inode, request.buffer.size());
-  };
-  auto prepare = [&client, inode = handle.inode, fillsPageCache,
-                  start = std::move(start)]() mutable {
-    if (!fillsPageCache) return start(false);
-    client.files().reads().fill(inode, std::move(start));
-  };
   const auto inode = handle.inode;
-  if (inode->writes.isIdle()) return prepare();
-  inode->writes.beforeRead(range, fillsPageCache, makeWaiter(std::move(prepare)));
+  call->onGiveUp(withdrawal(client, inode, request.transfer, Direction::kRead));
+  client.heat().read(*inode, {request.offsetBytes, request.buffer.size()}, request.flags);
+  readOrRestore(call, inode, std::move(request), std::move(answer));
 }
 
 Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& handle,
@@ -217,14 +236,24 @@ void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& re
     answer = afterClearingPrivileges(client, inode, call->identity(), std::move(answer));
   const FileRange range{request.offsetBytes, request.data.size()};
   auto pending = std::make_shared<std::optional<PendingWrite>>();
-  const auto start =
-      makeWaiter([&client, inode, pending, write = request, answer = std::move(answer)]() mutable {
-        write.mode.writer.onStored = [pending](Result<size_t> written) {
-          (*pending)->end(written.ok());
-        };
-        if (write.mode.appends) return append(client, inode, write, std::move(answer));
-        client.files().writes().write(inode, write.offsetBytes, write.data, write.mode.writer,
-                                      std::move(answer), write.transfer);
+  auto send = [&client, inode, pending, write = request,
+               answer = std::move(answer)](Status restored) mutable {
+    if (!restored) {
+      (*pending)->end(false);
+      return answer(restored.error());
+    }
+    write.mode.writer.onStored = [pending](Result<size_t> written) {
+      (*pending)->end(written.ok());
+    };
+    if (write.mode.appends) return append(client, inode, write, std::move(answer));
+    client.files().writes().write(inode, write.offsetBytes, write.data, write.mode.writer,
+                                  std::move(answer), write.transfer);
+  };
+  // The write is pending while it waits, so that no read of its range overtakes it.
+  const auto start = makeWaiter(
+      [call, inode, range, transfer = request.transfer, send = std::move(send)]() mutable {
+        if (range.lengthBytes == 0 || !seemsReleased(*inode)) return send(Done{});
+        awaitRestore(call, inode, transfer, std::move(send));
       });
   pending->emplace(inode, range, request.shields, start);
   call->onGiveUp(
@@ -241,6 +270,11 @@ void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange ra
   const int kind = mode & ~FALLOC_FL_KEEP_SIZE;
   const bool zeroes = kind == FALLOC_FL_ZERO_RANGE || (kind == FALLOC_FL_PUNCH_HOLE && keepsSize);
   if (kind != 0 && !zeroes) return answer(Errno(EOPNOTSUPP));
+  answer = [=](Status done) {
+    if (done.errnoOrZero() != kFileIsReleased) return answer(done);
+    repeatAfterRestore(call, inode, nullptr, answer,
+                       [=] { allocate(call, inode, mode, range, answer); });
+  };
   auto apply = [=, &files = call->client().files()](Status cleared) {
     if (!cleared) return answer(cleared);
     if (!zeroes) return files.changes().extend(inode, keepsSize ? 0 : range.endBytes(), answer);

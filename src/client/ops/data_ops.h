@@ -19,6 +19,22 @@ enum class Direction { kRead, kWrite };
 std::function<void()> withdrawal(Client& client, const InodePtr& inode, const TransferPtr& transfer,
                                  Direction direction);
 
+// Waits until a released file has its data; see FileRestores::wait(). The caller holds no access to
+// the inode. Its `transfer`, which may be null, has not begun and gives up its slot. ENOBUFS: too
+// many calls are waiting.
+void awaitRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
+                  Answer<Done> answer);
+// What a call does if its result is kFileIsReleased: it waits for that, and then runs `again`.
+template <typename T, typename Again>
+void repeatAfterRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
+                        Answer<T> answer, Again again) {
+  awaitRestore(call, inode, transfer,
+               [answer = std::move(answer), again = std::move(again)](Status restored) mutable {
+                 if (!restored) return answer(restored.error());
+                 again();
+               });
+}
+
 struct ReadRequest {
   uint64_t offsetBytes = 0;
   std::span<std::byte> buffer;

@@ -55,7 +55,8 @@ void hintDataOnMdt(Client& client, Inode& inode) {
   InodeId directory;
   {
     const MutexLock lock(inode.mutex);
-    if (!inode.data && inode.layout && striping::bytesOnMdt(*inode.layout, {0, 1}) != 0)
+    if (!inode.data && inode.layout && !inode.isReleased() &&
+        striping::bytesOnMdt(*inode.layout, {0, 1}) != 0)
       directory = inode.parent;
   }
   if (directory != kNoInode) client.namesAhead().openedOnMdt(directory);

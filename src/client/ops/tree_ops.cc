@@ -34,7 +34,8 @@ TreePage decodeTreePage(rpc::Session::TreeStepResults::Reader reply) {
   TreePage page{.cursor = toString(reply.getCursor()),
                 .skipped = toString(reply.getSkipped()),
                 .totals = {reply.getEntries(), reply.getFiles(), reply.getBytes(),
-                           reply.getChanges(), reply.getDigest()}};
+                           reply.getChanges(), reply.getDigest()},
+                .released = reply.getReleased()};
   KJ_REQUIRE(page.cursor.size() <= kTreeCursorBytesMax && page.skipped.size() <= kTreePathBytesMax,
              "the cursor or the path is too long");
   for (const auto record : reply.getUnsynced()) page.unsynced.push_back(toString(record));
@@ -73,6 +74,7 @@ class TreeStepRun : public std::enable_shared_from_this<TreeStepRun> {
     // After a step that has succeeded, the caller gets its result, and repeats the failed one.
     if (!page) return finishPart(steps_ == 0 ? page.errnoOrZero() : 0);
     sum_.totals += page->totals;
+    sum_.released |= page->released;
     sum_.skipped = std::move(page->skipped);
     sum_.cursor = step_.cursor = std::move(page->cursor);
     if (!sync(page->unsynced)) return finishPart(EIO);

@@ -36,6 +36,13 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     auto begun = State::kBegun;
     state_.compare_exchange_strong(begun, State::kWaiting);
   }
+  // For a transfer that has not begun.
+  void exchangePlace(Places::Place place) {
+    if (!begin()) return;
+    place_ = std::move(place);
+    rewind();
+    if (unwanted_) withdraw();  // an earlier call may have found it begun
+  }
   // For the requests to the OSTs; keeps the memory as long as one of them may be under way.
   Unwanted unwanted() { return Unwanted(shared_from_this(), &unwanted_); }
 

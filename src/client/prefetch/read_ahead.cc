@@ -66,7 +66,7 @@ void ReadAhead::reportMemoryCache() {
 
 std::optional<DataVersion> ReadAhead::versionOf(Inode& inode) const {
   const MutexLock lock(inode.mutex);
-  return cacheableVersion(inode, coherence_);
+  return inode.isReleased() ? std::nullopt : cacheableVersion(inode, coherence_);
 }
 
 ReadAhead::File* ReadAhead::fileOf(Shard& shard, const InodePtr& inode) {

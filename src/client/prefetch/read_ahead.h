@@ -98,7 +98,7 @@ class ReadAhead {
   Shard& shardOf(InodeId inode);
   uint64_t piecesMax() const { return piecesMax_; }
   ReadPattern::Reach reachOf(Inode& inode, FileRange range, Reader reader) const;
-  std::optional<DataVersion> versionOf(Inode& inode) const;  // nothing: others may change it
+  std::optional<DataVersion> versionOf(Inode& inode) const;  // nothing: changing, or released
 
   // These need the shard's mutex. They append the pieces that must be requested to `fresh`.
   // Null: nothing may be cached.

@@ -42,6 +42,22 @@ Status mayControlCache(CacheOp op, uint32_t uid, const KernelHandle* file) {
   return Done{};
 }
 
+// A warm-up reads the file, and so restores it.
+void runCacheCall(const RequestPtr& request, const InodePtr& inode, const CacheCall& call,
+                  const TransferPtr& transfer) {
+  const Answer<CacheCall> reply = [request](Result<CacheCall> result) {
+    if (!result) return request->error(result.error().code());
+    request->ioctlDone(std::as_bytes(std::span(&*result, 1)));
+  };
+  auto finish = [=](Result<CacheCall> result) {
+    if (result.errnoOrZero() != kFileIsReleased) return reply(result);
+    ops::repeatAfterRestore(request, inode, transfer, reply,
+                            [=] { runCacheCall(request, inode, call, transfer); });
+  };
+  request->client().diskCache()->control(inode, call, request->identity().uid == 0,
+                                         std::move(finish), transfer);
+}
+
 }  // namespace
 
 void controlCache(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, const void* in) {
@@ -59,13 +75,7 @@ void controlCache(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, const v
   const auto inode = client.inodes().obtain(inodeOf(req, node));
   const auto transfer = std::make_shared<Transfer>(nullptr, nullptr);
   request->onGiveUp(ops::withdrawal(client, inode, transfer, ops::Direction::kRead));
-  auto run = [request, inode, call, uid, transfer] {
-    auto reply = [request](Result<CacheCall> result) {
-      if (!result) return request->error(result.error().code());
-      request->ioctlDone(std::as_bytes(std::span(&*result, 1)));
-    };
-    request->client().diskCache()->control(inode, call, uid == 0, reply, transfer);
-  };
+  auto run = [request, inode, call, transfer] { runCacheCall(request, inode, call, transfer); };
   if (uid == 0 || call.op != CacheOp::kDrop) return run();
   auto& attributes = client.files().attributes();
   attributes.getOrEstimate(inode, [request, uid, run](Result<Inodes::Taken> taken) {

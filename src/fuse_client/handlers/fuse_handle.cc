@@ -18,6 +18,9 @@ void chooseCacheMode(FuseMount& mount, KernelHandle& handle, int flags, bool alo
     handle.cached = Streaming::wantsPages(*file.inode);
   } else if (file.writing) {
     handle.cached = (flags & O_DIRECT) == 0;
+  } else if ((flags & O_DIRECT) != 0 && seemsReleased(*file.inode)) {
+    // Otherwise one long read would take all of the kernel's background requests while it waits.
+    handle.cached = false;
   } else {
     // O_DIRECT goes past the cache by itself, and with all requests of a read at once.
     if ((flags & O_DIRECT) == 0) mount.streaming().choose(handle);

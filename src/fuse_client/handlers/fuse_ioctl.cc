@@ -147,6 +147,9 @@ void relayBucketCall(fuse_req_t req, const fuse_file_info* file, const void* in)
   if (*use == BucketRequestUse::kChanges &&
       (request->mount().isReadOnly() || hasOnlyReadOnlyMounts(*request)))
     return request->error(EROFS);
+  auto place = request->admitRestoreWait();
+  if (!place) return request->error(ENOBUFS);
+  request->keep(std::move(place));
   auto caller = request->identity().uid == 0 ? request->identity() : request->identityWithGroups();
   auto& mds = request->client().mds();
   const InodePtr inode = handle->file.inode;

@@ -29,6 +29,7 @@
 #include "fuse_client/restart/request_journal.h"
 #include "fuse_client/sizes/resizes.h"
 #include "fuse_client/sizes/size_refresh.h"
+#include "fuse_client/throttle/restore_waits.h"
 #include "fuse_client/throttle/throttle.h"
 
 namespace trainfs::client {
@@ -66,6 +67,7 @@ class FuseMount {
   Invalidator& invalidator() { return invalidator_; }
   BufferPool& buffers() { return *buffers_; }
   Places& transfers() { return *transfers_; }
+  RestoreWaits& restoreWaits() { return restoreWaits_; }
   InFlight& inFlight() { return inFlight_; }
   InterruptWatch& interrupts() { return interrupts_; }
   SecondTries& secondTries() { return secondTries_; }
@@ -91,6 +93,7 @@ class FuseMount {
   RequestJournal journal_{records_};
   // Before the client, because destroying the client ends the requests that it still holds.
   InFlight inFlight_;
+  RestoreWaits restoreWaits_;
   Resizes resizes_{progressOf};
   MovedDirectories movedDirectories_;
   Client client_;

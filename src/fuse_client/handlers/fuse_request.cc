@@ -140,7 +140,9 @@ Request::Request(fuse_req_t request, FuseMount& mount, const fuse_ctx& context)
       mount_(mount),
       caller_(context.pid),
       overUring_(fuse_req_is_uring(request)),
-      number_(ReceiveLoop::currentRequest()) {}
+      number_(ReceiveLoop::currentRequest()),
+      ring_(overUring_ ? RestoreWaits::thisRing(mount.kernelFeatures().uringQueueDepth)
+                       : RestoreWaits::Ring{}) {}
 
 RequestPtr Request::begin(fuse_req_t raw, bool interruptible) {
   auto request = std::make_shared<Request>(raw, mountOf(raw), *fuse_req_ctx(raw));
@@ -243,6 +245,10 @@ bool Request::isLastAttempt() {
 
 void Request::holdOpen(const InodePtr& inode, const Answer<Done>& answer) {
   mount_.secondTries().keep(caller_, inode, answer);
+}
+
+std::shared_ptr<void> Request::admitRestoreWait() {
+  return mount_.restoreWaits().admit(readsAhead_, ring_);
 }
 
 Answer<Done> Request::replyWithStatus() {

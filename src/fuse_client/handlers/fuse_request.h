@@ -21,6 +21,7 @@
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/kernel/name_leases.h"
+#include "fuse_client/throttle/restore_waits.h"
 #include "trainfs/protocol/file_lock.h"
 
 namespace trainfs::client {
@@ -104,6 +105,7 @@ class Request final : public CallContext,
   // See SecondTries.
   bool isLastAttempt() override;
   void holdOpen(const InodePtr& inode, const Answer<Done>& answer) override;
+  std::shared_ptr<void> admitRestoreWait() override;
 
   // Returns an answer that replies with the status.
   Answer<Done> replyWithStatus();
@@ -160,6 +162,7 @@ class Request final : public CallContext,
   const int caller_;
   const bool overUring_;
   const uint64_t number_;
+  const RestoreWaits::Ring ring_;
   std::optional<std::vector<uint32_t>> groups_;  // of the caller, once asked for
   bool interruptible_ = false;
   RequestKind kind_ = RequestKind::kOther;

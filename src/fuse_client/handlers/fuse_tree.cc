@@ -98,6 +98,7 @@ void stepThroughTree(fuse_req_t req, const void* in) {
     call->skipped.fill('\0');
     page->skipped.copy(call->skipped.data(), call->skipped.size() - 1);
     call->totals = page->totals;
+    call->released = page->released;
     request->ioctlDone(std::as_bytes(std::span(call.get(), 1)));
   });
 }

@@ -148,8 +148,7 @@ int trainfs_locate(trainfs_volume* volume, const char* path, uint64_t offset,
   if (count == 0) return -EINVAL;
   return guarded([&] {
     return returnCode(runOn<size_t>({volume, nullptr, path}, [&](Call& call, const Found& found) {
-      return ready(
-          locate(call.client(), found, offset, {blocks, std::min<size_t>(count, INT_MAX)}));
+      return locate(call, found, offset, {blocks, std::min<size_t>(count, INT_MAX)});
     }));
   });
 }

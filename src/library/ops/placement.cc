@@ -11,11 +11,17 @@
 namespace trainfs::library {
 namespace {
 
-Result<std::shared_ptr<const Layout>> layoutOf(const Found& file) {
-  if (!S_ISREG(file.attributes.mode)) return Errno(S_ISDIR(file.attributes.mode) ? EISDIR : EINVAL);
+Task<std::shared_ptr<const Layout>> layoutOf(Call& call, const Found& file) {
+  if (!S_ISREG(file.attributes.mode))
+    co_return Errno(S_ISDIR(file.attributes.mode) ? EISDIR : EINVAL);
+  if (client::seemsReleased(*file.inode())) {
+    auto replied = call.reply<Done>();
+    call.client().files().layouts().confirmLayout(file.inode(), replied.callback());
+    if (const auto confirmed = co_await replied; !confirmed) co_return confirmed.error();
+  }
   const std::lock_guard lock(file.inode()->mutex);
-  if (!file.inode()->layout) return Errno(EIO);
-  return file.inode()->layout;
+  if (!file.inode()->layout) co_return Errno(EIO);
+  co_return file.inode()->layout;
 }
 
 void addCopies(trainfs_block& block, const std::vector<client::CopyPlace>& places) {
@@ -71,18 +77,19 @@ bool hasCopies(const Layout& layout, uint32_t copies) {
 
 }  // namespace
 
-Result<size_t> locate(Client& client, const Found& file, uint64_t offsetBytes,
-                      std::span<trainfs_block> blocks) {
-  const auto layout = layoutOf(file);
-  if (!layout) return layout.error();
-  if (!awaitChains(client, file.id(), **layout)) return Errno(EIO);
+Task<size_t> locate(Call& call, const Found& file, uint64_t offsetBytes,
+                    std::span<trainfs_block> blocks) {
+  Client& client = call.client();
+  const auto layout = co_await layoutOf(call, file);
+  if (!layout) co_return layout.error();
+  if (!awaitChains(client, file.id(), **layout)) co_return Errno(EIO);
   size_t count = 0;
   for (; count < blocks.size() && offsetBytes < file.attributes.sizeBytes; ++count) {
     trainfs_block& block = blocks[count] = blockAt(client, file.id(), **layout, offsetBytes);
     block.length = std::min(block.length, file.attributes.sizeBytes - offsetBytes);
     offsetBytes += block.length;
   }
-  return count;
+  co_return count;
 }
 
 Task<Done> setCopies(Call& call, const Found& file, uint32_t copies, std::string& message) {
@@ -90,7 +97,7 @@ Task<Done> setCopies(Call& call, const Found& file, uint32_t copies, std::string
     message = "a file can have 1 to 3 copies";
     co_return Errno(EINVAL);
   }
-  const auto layout = layoutOf(file);
+  const auto layout = co_await layoutOf(call, file);
   if (!layout) co_return layout.error();
   auto allowed = call.mayChange();
   if (allowed && !call.owns(file.attributes)) allowed = co_await call.may(file, kMayWrite);

@@ -10,8 +10,8 @@
 namespace trainfs::library {
 
 // See trainfs_locate().
-Result<size_t> locate(Client& client, const Found& file, uint64_t offsetBytes,
-                      std::span<trainfs_block> blocks);
+Task<size_t> locate(Call& call, const Found& file, uint64_t offsetBytes,
+                    std::span<trainfs_block> blocks);
 
 // It blocks its thread while it moves the data, so it must not run in a batch.
 Task<Done> setCopies(Call& call, const Found& file, uint32_t copies, std::string& message);

@@ -211,6 +211,7 @@ Session::~Session() {
 void Session::end(std::chrono::milliseconds timeout) {
   std::call_once(ended_, [&] {
     unsharer_.stop();
+    client_.files().restores().stop();
     if (isConnected_) client_.finish(timeout);
     client_.alarms().stop();
     if (auto* cache = client_.diskCache()) cache->stop();

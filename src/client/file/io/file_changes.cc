@@ -65,6 +65,8 @@ void FileChanges::setAttributes(InodePtr inode, Identity identity, SetAttrOp op,
 
 void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identity, SetAttrOp op,
                                    Answer<Inodes::Taken> answer) {
+  if ((op.mask & (kSetSize | kGrowSize)) && op.sizeBytes != 0 && seemsReleased(*inode))
+    return answer(Errno(kFileIsReleased));
   if (op.mask & (kSetSize | kGrowSize)) cutIfNeeded(*inode, op);
   const bool cuts = (op.mask & kCutObjects) != 0;
   if (cuts && (op.mask & kSetSize) && (cuts_ >= kCutsMax || io_.needsDownOst(*inode)))
@@ -75,7 +77,8 @@ void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identi
       identity, op,
       [=, this, askedAt = io_.inodes.now(), answer = std::move(answer)](Result<Outcome> outcome) {
         cuts_ -= cuts;
-        if (outcome.errnoOrZero() == kObjectsAreShared) return answer(outcome.error());
+        if (outcome.errnoOrZero() == kObjectsAreShared || outcome.errnoOrZero() == kFileIsReleased)
+          return answer(outcome.error());
         if (!outcome) {
           const MutexLock lock(inode->mutex);
           inode->cutUnknown |= (op.mask & kCutObjects) != 0;
@@ -117,7 +120,8 @@ void FileChanges::cutIfNeeded(Inode& inode, SetAttrOp& op) {
     };
     return !alone || size(op.keepBytes) < size(present);
   };
-  if (std::ranges::any_of(objects, reachesBeyond)) op.mask |= kCutObjects;
+  // A released file may have been restored since.
+  if (inode.isReleased() || std::ranges::any_of(objects, reachesBeyond)) op.mask |= kCutObjects;
 }
 
 void FileChanges::punch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer) {
@@ -155,7 +159,7 @@ void FileChanges::punchNow(const InodePtr& inode, FileRange range, Answer<Done> 
 void FileChanges::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> answer) {
   std::vector<ObjectExtent> extents;
   bool placed;
-  bool isShared = false;
+  bool isShared = false, isReleased = false;
   const auto whenEvicted = layouts_.evicted(inode->id.birthMdt());
   LayoutGuard::Ticket ticket;
   {
@@ -163,7 +167,8 @@ void FileChanges::punchObjects(const InodePtr& inode, FileRange range, Answer<Do
     ticket = inode->layoutGuard.admit();
     uint64_t size = inode->present().sizeBytes;
     placed = inode->layout != nullptr;
-    if (placed && range.offsetBytes < size) {
+    isReleased = inode->isReleased();
+    if (placed && !isReleased && range.offsetBytes < size) {
       FileRange inside{range.offsetBytes,
                        std::min(range.lengthBytes, roundUpToAllocation(size) - range.offsetBytes)};
       extents = striping::objectRanges(inode->id, *inode->layout, inside, true);
@@ -172,6 +177,7 @@ void FileChanges::punchObjects(const InodePtr& inode, FileRange range, Answer<Do
     inode->allocation.noteHole();
   }
   if (!placed) return answer(Errno(EIO));
+  if (isReleased) return answer(Errno(kFileIsReleased));
   if (!ticket || isShared) {
     auto again = [=, this](Status ready) {
       if (!ready) return answer(ready);
@@ -206,6 +212,7 @@ void FileChanges::extend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer
   inode->access->exclusive([=, this, answer = std::move(answer)](Pass pass) {
     attributes_.get(inode, [=, this](Result<Inodes::Taken> taken) {
       if (!taken) return answer(taken.error());
+      if (seemsReleased(*inode)) return answer(Errno(kFileIsReleased));
       extendNow(inode, sizeBytes, [=, this](Status status) {
         (void)pass;
         if (status)

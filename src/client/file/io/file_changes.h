@@ -1,5 +1,6 @@
 // Sets attributes, and truncates, extends and punches files. A change of size, mtime, flags or data
-// has exclusive access to the inode. Thread-safe.
+// has exclusive access to the inode. One that needs the data of a released file fails with
+// kFileIsReleased, and can be repeated. Thread-safe.
 #pragma once
 
 #include <atomic>

@@ -56,6 +56,7 @@ void FileReads::readNow(const ReadPtr& read) {
       read->layout = read->inode->layout;  // only now: the flush may have created objects
     }
     if (!read->layout) return read->answer(Errno(EIO));
+    if (read->layout->released) return read->answer(Errno(kFileIsReleased));
     size_t onMdt = striping::bytesOnMdt(*read->layout, {read->offset, read->into.size()});
     if (onMdt == 0) return readParts(read, 0, {});
     readOnMdt(read->inode, {read->offset, onMdt}, [=, this](Result<std::string_view> there) {
@@ -133,8 +134,9 @@ std::vector<ReadPiece> FileReads::planRead(const InodePtr& inode, const Layout& 
 }
 
 void FileReads::withdraw(const InodePtr& inode, Transfer& transfer) {
-  if (transfer.withdraw()) return inode->access->withdraw(&transfer);
-  io_.data.withdraw();
+  if (!transfer.withdraw()) return io_.data.withdraw();
+  inode->access->withdraw(&transfer);
+  restores_.dropUnwanted(inode->id);
 }
 
 void FileReads::fill(InodePtr inode, Answer<bool> answer) {

@@ -6,20 +6,22 @@
 
 #include "client/file/data_source.h"
 #include "client/file/io/file_layouts.h"
+#include "client/file/io/file_restores.h"
 #include "client/oss/transfer.h"
 
 namespace trainfs::client {
 
 class FileReads final : public DataSource {
  public:
-  FileReads(IoContext& io, FileAttributes& attributes, FileLayouts& layouts)
-      : io_(io), attributes_(attributes), layouts_(layouts) {}
+  FileReads(IoContext& io, FileAttributes& attributes, FileRestores& restores, FileLayouts& layouts)
+      : io_(io), attributes_(attributes), restores_(restores), layouts_(layouts) {}
 
   // The key needs no grant to read the file, or this client has one.
   bool mayRead(InodeId id) const {
     return !io_.inodes.key().needsGrants() ||
            (auth::accessOf(io_.inodes.grants()->find(id)) & auth::kGrantRead) != 0;
   }
+  // It fails with kFileIsReleased before the transfer begins, so no prefetcher starts a restore.
   void read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
             TransferPtr transfer = {}) override;
   // The caller has stopped waiting. If no request was sent yet, there may be no answer.
@@ -55,6 +57,7 @@ class FileReads final : public DataSource {
 
   IoContext& io_;
   FileAttributes& attributes_;
+  FileRestores& restores_;
   FileLayouts& layouts_;
 };
 

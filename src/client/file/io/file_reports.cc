@@ -121,7 +121,7 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
   {
     const MutexLock lock(inode->mutex);
     measured.changes = inode->unreported.changes;
-    if (inode->allocation.isDense() || !inode->layout) {
+    if (inode->allocation.isDense() || !inode->layout || inode->isReleased()) {
       measured.usedBytes = roundUpToAllocation(inode->present().sizeBytes);
     } else {
       auto onMdt = striping::bytesOnMdt(*inode->layout, {0, inode->present().sizeBytes});

@@ -97,7 +97,9 @@ void FileWrites::append(InodePtr inode, std::span<const std::byte> data, Writer 
 }
 
 void FileWrites::withdraw(const InodePtr& inode, Transfer& transfer) {
-  if (transfer.withdraw()) return inode->access->withdraw(&transfer);
+  const bool hadNotBegun = transfer.withdraw();
+  restores_.dropUnwanted(inode->id);
+  if (hadNotBegun) return inode->access->withdraw(&transfer);
   inode->access->exclusive([](Pass) {});
   io_.data.withdraw();
 }
@@ -132,6 +134,10 @@ void FileWrites::writeNow(const InodePtr& inode, uint64_t offset, std::span<cons
   if (cutUnknown) return whenCutIsKnown(inode, thenAgain());
   if (!ticket) return layouts_.confirmLayout(inode, thenAgain());
   if (!layout) return answer(Errno(EIO));
+  if (layout->released) {
+    ticket = nullptr;  // a pause must not wait for the bucket
+    return data.empty() ? answer(size_t{0}) : restore(inode, transfer, thenAgain());
+  }
   if (size_t onMdt = striping::bytesOnMdt(*layout, {offset, data.size()}); onMdt != 0)
     return startOnMdt(inode, offset, data, onMdt, writer, std::move(hold), std::move(answer),
                       transfer);
@@ -173,6 +179,11 @@ void FileWrites::writeNow(const InodePtr& inode, uint64_t offset, std::span<cons
   holdOrSend(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
 }
 
+void FileWrites::restore(const InodePtr& inode, const TransferPtr& transfer, Answer<Done> next) {
+  const auto isUnwanted = [unwanted = unwantedOf(transfer)] { return mayHaveChanged(unwanted); };
+  restores_.wait(inode, isUnwanted, std::move(next));
+}
+
 void FileWrites::holdOrSend(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
                             const TransferPtr& transfer) {
   using enum WriteBack::Outcome;
@@ -206,6 +217,13 @@ void FileWrites::startOnMdt(const InodePtr& inode, uint64_t offset, std::span<co
   if (mayHaveChanged(unwantedOf(transfer))) return answer(Errno(EINTR));
   auto written = [=, this, answer = std::move(answer),
                   hold = std::move(hold)](Status status) mutable {
+    if (status.errnoOrZero() == kFileIsReleased) {
+      hold.ticket = nullptr;
+      return restore(inode, transfer, [=, this, hold = std::move(hold)](Status restored) {
+        if (!restored) return answer(restored.error());
+        writeNow(inode, offset, data, writer, hold, answer, transfer);
+      });
+    }
     if (!status) return answer(status.error());
     if (onMdt == data.size()) return answer(onMdt);
     auto ended = [id = inode->id, onMdt, answer](Result<size_t> rest) {

@@ -6,6 +6,7 @@
 
 #include "client/file/append_turns.h"
 #include "client/file/io/file_layouts.h"
+#include "client/file/io/file_restores.h"
 #include "client/oss/transfer.h"
 
 namespace trainfs::client {
@@ -15,11 +16,13 @@ class FileWrites {
   // Invalidates the kernel's attributes of an inode, then runs the function.
   using ForgetMode = std::function<void(InodeId, std::function<void()>)>;
 
-  FileWrites(IoContext& io, FileReports& reports, FileAttributes& attributes, FileLayouts& layouts,
-             AppendTurns& appendTurns, ForgetMode forgetMode)
+  FileWrites(IoContext& io, FileReports& reports, FileAttributes& attributes,
+             FileRestores& restores, FileLayouts& layouts, AppendTurns& appendTurns,
+             ForgetMode forgetMode)
       : io_(io),
         reports_(reports),
         attributes_(attributes),
+        restores_(restores),
         layouts_(layouts),
         appendTurns_(appendTurns),
         forgetMode_(std::move(forgetMode)) {}
@@ -32,7 +35,8 @@ class FileWrites {
     // Runs once before the answer, which may also wait for other clients.
     Answer<size_t> onStored = {};
   };
-  // `data` belongs to `transfer`, or stays valid until the answer.
+  // `data` belongs to `transfer`, or stays valid until the answer. Both functions keep their access
+  // to the inode while they wait for a restore, so the caller should wait for that first.
   void write(InodePtr inode, uint64_t offset, std::span<const std::byte> data, Writer writer,
              Answer<size_t> answer, TransferPtr transfer = {});
   struct Appended {
@@ -73,6 +77,7 @@ class FileWrites {
 
   void writeNow(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
                 Writer writer, Hold hold, Answer<size_t> answer, const TransferPtr& transfer);
+  void restore(const InodePtr& inode, const TransferPtr& transfer, Answer<Done> next);
   // As writeNow(), for a write whose first `onMdt` bytes belong on the MDT.
   void startOnMdt(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
                   size_t onMdt, const Writer& writer, Hold&& hold, Answer<size_t>&& answer,
@@ -94,6 +99,7 @@ class FileWrites {
   IoContext& io_;
   FileReports& reports_;
   FileAttributes& attributes_;
+  FileRestores& restores_;
   FileLayouts& layouts_;
   AppendTurns& appendTurns_;
   const ForgetMode forgetMode_;

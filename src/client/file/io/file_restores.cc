@@ -1,0 +1,164 @@
+#include "client/file/io/file_restores.h"
+
+#include <algorithm>
+#include <system_error>
+#include <utility>
+
+#include "trainfs/base/logging.h"
+
+namespace trainfs::client {
+namespace {
+
+constexpr std::chrono::seconds kLongRestore{10};
+// Between the starts of two requests for a file, in case the MDS replies without waiting.
+constexpr std::chrono::milliseconds kRestoreRequestSpacing{250};
+// An unreachable bucket can delay thousands of files.
+constexpr size_t kRestoreLinesPerMinute = 16;
+
+// The MDS's queue is full, or no agent has the bucket now.
+bool isRestoreDelayed(int error) {
+  return error == EINPROGRESS || error == EAGAIN || error == ENXIO;
+}
+
+int restoreErrorForCaller(int error) {
+  return error == 0 || error == ENOSPC || error == EACCES || error == ESHUTDOWN ? error : EIO;
+}
+
+}  // namespace
+
+void FileRestores::wait(const InodePtr& inode, std::function<bool()> isUnwanted,
+                        Answer<Done> answer) {
+  MutexLock lock(mutex_);
+  if (isStopped_ || isUnwanted()) {
+    const Errno error(isStopped_ ? ESHUTDOWN : EINTR);
+    lock.unlock();
+    return answer(error);
+  }
+  const auto [entry, isNew] = files_.try_emplace(inode->id, File{inode, {}});
+  entry->second.waiting.push_back({std::move(isUnwanted), std::move(answer)});
+  if (!isNew) return;
+  queued_.push_back(inode->id);
+  lock.unlock();
+  sendQueued();
+}
+
+void FileRestores::dropUnwanted(InodeId id) {
+  Endings endings;
+  {
+    const MutexLock lock(mutex_);
+    if (const auto entry = files_.find(id); entry != files_.end())
+      takeUnwanted(entry->second, endings);
+  }
+  end(std::move(endings));
+}
+
+void FileRestores::stop() {
+  MutexLock lock(mutex_);
+  isStopped_ = true;
+  queued_.clear();
+  auto files = std::exchange(files_, {});
+  lock.unlock();
+  for (auto& [id, file] : files)
+    for (auto& each : file.waiting) each.answer(Errno(ESHUTDOWN));
+}
+
+void FileRestores::sendQueued() {
+  for (;;) {
+    MutexLock lock(mutex_);
+    if (queued_.empty() || inFlight_ == kRequestsMax) return;
+    const auto entry = files_.find(queued_.front());
+    queued_.pop_front();
+    if (entry->second.waiting.empty()) {
+      files_.erase(entry);
+      continue;
+    }
+    const InodeId id = entry->first;
+    const uint64_t task = entry->second.task;
+    ++inFlight_;
+    lock.unlock();
+    requestRestore(io_.mds, id, task, [this, id, sentAt = Clock::now()](const auto& reply) {
+      onReply(id, sentAt, reply);
+    });
+  }
+}
+
+void FileRestores::onReply(InodeId id, Clock::time_point sentAt,
+                           const Result<RestoreReply>& reply) {
+  const int error = reply ? reply->error : reply.error().code();
+  Endings endings;
+  MutexLock lock(mutex_);
+  const auto entry = files_.find(id);
+  if (entry == files_.end()) return;  // after stop()
+  takeUnwanted(entry->second, endings);
+  if (reply && isRestoreDelayed(error)) {
+    noteDelay(entry->second, *reply, endings);
+    lock.unlock();
+    end(std::move(endings));
+    return io_.alarms.after(sentAt + kRestoreRequestSpacing - Clock::now(),
+                            [this, id] { requeue(id); });
+  }
+  File file = std::move(files_.extract(entry).mapped());
+  --inFlight_;
+  if (error != 0 && error != ESHUTDOWN) {
+    const bool isExplained = reply && !reply->message.empty();
+    log(fmt::format("inode {:#x}: cannot restore its data from the bucket: {}", id.value,
+                    isExplained ? reply->message : std::generic_category().message(error)));
+  }
+  lock.unlock();
+  if (error == 0) io_.inodes.takeLayout(*file.inode, *reply);
+  for (auto& each : file.waiting)
+    endings.emplace_back(std::move(each.answer), restoreErrorForCaller(error));
+  sendQueued();
+  end(std::move(endings));
+}
+
+// It goes to the back, so that an unreachable bucket cannot starve the files of another.
+void FileRestores::requeue(InodeId id) {
+  {
+    const MutexLock lock(mutex_);
+    if (isStopped_) return;
+    --inFlight_;
+    queued_.push_back(id);
+  }
+  sendQueued();
+}
+
+void FileRestores::noteDelay(File& file, const RestoreReply& reply, Endings& endings) {
+  if (reply.task != 0) file.task = reply.task;
+  const auto now = Clock::now();
+  const bool hasObstacle = !reply.message.empty();
+  size_t timedOut = 0;  // the oldest ones
+  if (timeout_ && hasObstacle)
+    for (; timedOut < file.waiting.size() && now - file.waiting[timedOut].since >= *timeout_;
+         ++timedOut)
+      endings.emplace_back(std::move(file.waiting[timedOut].answer), EIO);
+  file.waiting.erase(file.waiting.begin(), file.waiting.begin() + static_cast<ptrdiff_t>(timedOut));
+  const bool isLong = timedOut != 0 || now - file.since >= kLongRestore;
+  if (!isLong || !hasObstacle || std::exchange(file.isLogged, true)) return;
+  log(fmt::format("inode {:#x}: still waiting for its data from the bucket: {}",
+                  file.inode->id.value, reply.message));
+}
+
+// The kernel repeats a read that has failed.
+void FileRestores::log(std::string line) {
+  if (const auto now = Clock::now(); now - loggedSince_ >= std::chrono::minutes(1)) {
+    loggedSince_ = now;
+    logged_.clear();
+  }
+  if (logged_.size() == kRestoreLinesPerMinute || std::ranges::count(logged_, line) != 0) return;
+  spdlog::warn("{}", logged_.emplace_back(std::move(line)));
+}
+
+void FileRestores::takeUnwanted(File& file, Endings& endings) {
+  for (auto& each : file.waiting)
+    if (each.isUnwanted()) endings.emplace_back(std::exchange(each.answer, nullptr), EINTR);
+  std::erase_if(file.waiting, [](const Waiting& each) { return !each.answer; });
+}
+
+// An answer can hold access to the inode, which the next one may need.
+void FileRestores::end(Endings endings) {
+  for (auto& [answer, error] : endings)
+    std::exchange(answer, nullptr)(error == 0 ? Status(Done{}) : Errno(error));
+}
+
+}  // namespace trainfs::client
