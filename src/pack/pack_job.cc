@@ -12,10 +12,12 @@
 
 #include "admin/output/plain_text.h"
 #include "pack/binary_index.h"
+#include "pack/released_files.h"
 #include "pack/row_shards.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
 #include "pack/spread.h"
+#include "tree/bucket_tasks.h"
 #include "tree/directory_reader.h"
 
 namespace trainfs::tfs::pack {
@@ -247,6 +249,7 @@ SourceTree listSource(PackJob& job, Workers& workers) {
   SourceTree tree;
   tree.files.push_back({path.filename().string(), static_cast<uint64_t>(status.st_size),
                         nanosecondsOf(status.st_mtim), status.st_mode & ACCESSPERMS});
+  tree.files.back().isReleased = isReleasedFile(path);
   return tree;
 }
 
@@ -259,6 +262,7 @@ PackTotals packDataset(PackJob job, Workers& workers) {
   for (const SourceFile& file : tree.files) totals.sourceBytes += file.sizeBytes;
   announceWarnings(job, findWarnings(tree, job.options), workers, totals);
   if (tree.files.empty()) throw Failure(ENOENT, job.source + ": it has no files");
+  if (!isFinished) announceDownload(tree.files, workers);
   (job.options.takesRows == true ? packRows : packFiles)(job, tree, isFinished, workers, totals);
   unlink((job.target + "/" + kUnfinishedName).c_str());
   return totals;

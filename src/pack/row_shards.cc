@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "pack/released_files.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
 #include "pack/source/row_reader.h"
@@ -89,7 +90,10 @@ class RowGroupWriter {
       : job_(job), group_(group), spares_(spares), workers_(workers) {}
 
   void run() {
+    const auto unread = group_.files.subspan(group_.resumedFile);
+    RestoreAhead restores(job_.source, unread.size(), [&](size_t i) { return &unread[i]; });
     for (size_t number = group_.resumedFile; number < group_.files.size(); ++number) {
+      restores.reach(number - group_.resumedFile);
       const SourceFile& file = group_.files[number];
       RowReader reader(job_.source, file);
       uint64_t rows = number == group_.resumedFile ? skipPackedRows(reader, file) : 0;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 
+#include "tree/bucket_tasks.h"
 #include "tree/tree_walk.h"
 
 namespace trainfs::tfs::pack {
@@ -30,12 +31,16 @@ class SourceScan {
       failOn(found.path);
     const bool isLink = S_ISLNK(status.st_mode);
     const bool isBroken = isLink && fstatat(found.directory, found.relative(), &status, 0) != 0;
+    const bool isReleased = S_ISREG(status.st_mode) && isReleasedFile(found.reachable());
     const MutexLock lock(mutex_);
     if (isBroken)
       tree_.skipped.push_back({std::move(name), std::string(kBrokenLinkReason)});
     else if (S_ISREG(status.st_mode))
-      tree_.files.push_back({std::move(name), static_cast<uint64_t>(status.st_size),
-                             nanosecondsOf(status.st_mtim), status.st_mode & ACCESSPERMS});
+      tree_.files.push_back({.name = std::move(name),
+                             .sizeBytes = static_cast<uint64_t>(status.st_size),
+                             .mtimeNanoseconds = nanosecondsOf(status.st_mtim),
+                             .mode = status.st_mode & ACCESSPERMS,
+                             .isReleased = isReleased});
     else if (!S_ISDIR(status.st_mode))
       tree_.skipped.push_back({std::move(name), "it is a special file"});
     else if (!isLink && isExcluded(status))

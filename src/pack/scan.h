@@ -19,6 +19,7 @@ struct SourceFile {
   int32_t label = -1;  // otherwise there is no such file, and this class number is the content
   std::string origin;  // the name in the source, if that is another one
   const char* extraReason = nullptr;  // why it is no part of a sample, whatever its name is
+  bool isReleased = false;            // its data was only in a bucket when it was listed
 
   const std::string& path() const { return origin.empty() ? name : origin; }  // below the source
   // What the fingerprint of its shard covers.

@@ -7,6 +7,7 @@
 
 #include "pack/binary_index.h"
 #include "pack/files.h"
+#include "pack/released_files.h"
 
 namespace trainfs::tfs::pack {
 namespace {
@@ -91,10 +92,14 @@ SizeEstimate estimateSizes(const std::string& source, const std::vector<SourceFi
     if (mayCompress(file, codec)) candidates.push_back(&file);
   std::map<std::string, std::pair<double, double>> probed;  // stored and original bytes
   const size_t probes = std::min(candidates.size(), kProbesMax);
+  // The odd step keeps it from always meeting the same part of a sample.
+  const auto probedFile = [&](size_t probe) {
+    return candidates[probe * ((candidates.size() / probes) | 1) % candidates.size()];
+  };
+  RestoreAhead restores(source, probes, probedFile);
   for (size_t probe = 0; probe < probes; ++probe) {
-    // The odd step keeps it from always meeting the same part of a sample.
-    const SourceFile& file =
-        *candidates[probe * ((candidates.size() / probes) | 1) % candidates.size()];
+    restores.reach(probe);
+    const SourceFile& file = *probedFile(probe);
     const std::string data = File(source + "/" + file.path(), O_RDONLY)
                                  .read(0, std::min<uint64_t>(file.sizeBytes, kProbeBytes));
     auto& [stored, original] = probed[extensionOf(file)];
@@ -113,7 +118,10 @@ uint64_t writeShard(const std::string& source, const std::string& target, const 
   std::vector<TarWriter> tars;
   for (const PlannedTar& tar : shard.tars) tars.emplace_back(target + "/" + tar.partialName);
   ShardIndex index{.fingerprint = shard.listed.fingerprint};
+  RestoreAhead restores(source, shard.members.size(),
+                        [&](size_t position) { return shard.members[position].file; });
   for (size_t position = 0; position < shard.members.size(); ++position) {
+    restores.reach(position);
     const auto& [file, tar] = shard.members[position];
     const SampleName name = shard.isExtra ? SampleName{file->name} : splitName(file->name);
     const bool staysPlain = shard.isExtra || isNameTaken(shard, position, codec);

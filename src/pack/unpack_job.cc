@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "pack/pack_job.h"
+#include "pack/released_files.h"
 #include "pack/shard_reader.h"
 
 namespace trainfs::tfs::pack {
@@ -74,6 +75,7 @@ void unpackDataset(UnpackJob& job, Workers& workers) {
   refuseUrl(job.target);
   const auto shards = readManifest(job.shards).all();
   makeDirectories(job.target);
+  announceDownload(job.shards, shards, true, workers);
   workers.run("unpacking shards", shards.size(), 0,
               [&](size_t number) { unpackShard(job, shards[number], workers); });
 }

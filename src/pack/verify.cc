@@ -5,6 +5,7 @@
 
 #include "pack/corpus/index_job.h"
 #include "pack/pack_job.h"
+#include "pack/released_files.h"
 #include "pack/shard_reader.h"
 
 namespace trainfs::tfs::pack {
@@ -16,16 +17,24 @@ class SourceComparison {
       : source_(job.source),
         files_(source_.empty() ? std::vector<SourceFile>()
                                : scanSource(source_, job.target, workers).files),
-        isPacked_(files_.size()) {}
+        isPacked_(files_.size()) {
+    announceDownload(files_, workers);
+  }
+
+  // Null if the source has no such file.
+  const SourceFile* find(const Member& member) const {
+    const auto found = std::ranges::lower_bound(files_, member.name(), {}, &SourceFile::name);
+    return found == files_.end() || found->name != member.name() ? nullptr : &*found;
+  }
 
   // Thread-safe.
   void compare(const Member& member) {
     if (source_.empty()) return;
     const std::string path = source_ + "/" + member.name();
-    const auto found = std::ranges::lower_bound(files_, member.name(), {}, &SourceFile::name);
-    if (found == files_.end() || found->name != member.name())
+    const SourceFile* found = find(member);
+    if (found == nullptr)
       throw Failure(EBADMSG, path + ": it is in the shards, but not in the source");
-    isPacked_[found - files_.begin()] = true;
+    isPacked_[found - files_.data()] = true;
     const File file(path, O_RDONLY);
     if (file.checksum(file.size()) != member.checksum)
       throw Failure(EBADMSG, path + ": it differs from its copy in the shards");
@@ -57,6 +66,7 @@ uint64_t samplesOf(const ShardIndex& index) {
 PackTotals verifyDataset(const PackJob& job, Workers& workers) {
   const Manifest manifest = readManifest(job.target);
   const auto shards = manifest.all();
+  announceDownload(job.target, shards, true, workers);
   SourceComparison comparison(job, workers);
   PackTotals totals{.shards = manifest.shards.size()};
   std::mutex mutex;
@@ -67,7 +77,11 @@ PackTotals verifyDataset(const PackJob& job, Workers& workers) {
       workers.fail(EBADMSG, shards[number].index + ": index.json has another number of samples");
     workers.attempt([&] { verifyBinaryIndex(job.target, shards[number], reader.index()); });
     uint64_t sourceBytes = 0;
-    for (const Member& member : reader.index().members) {
+    const auto& members = reader.index().members;
+    RestoreAhead restores(job.source, members.size(),
+                          [&](size_t position) { return comparison.find(members[position]); });
+    for (const Member& member : members) {
+      restores.reach(&member - members.data());
       sourceBytes += member.sizeBytes;
       workers.attempt([&] { comparison.compare(member); });
       workers.attempt([&] { reader.read(member, [](std::string_view) {}); });

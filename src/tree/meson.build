@@ -1,1 +1,1 @@
-engine_sources += files('layout_xattr.cc', 'mount_job.cc', 'tree_walk.cc')
+engine_sources += files('bucket_tasks.cc', 'layout_xattr.cc', 'mount_job.cc', 'tree_walk.cc')

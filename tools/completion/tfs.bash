@@ -61,6 +61,7 @@ _tfs() {
       auth) [ "$COMP_CWORD" = 2 ] && words=(enable status require encrypt)
         [ "$COMP_CWORD" = 3 ] && [ "${COMP_WORDS[2]}" = encrypt ] && words=(on off) ;;
       chain) [ "$COMP_CWORD" = 2 ] && words=(list force) ;;
+      bucket) [ "$COMP_CWORD" = 2 ] && words=(link refresh status unlink load release export) ;;
       cache) [ "$COMP_CWORD" = 2 ] && words=(status pin unpin drop) ;;
       ladvise) [[ ${COMP_WORDS[COMP_CWORD - 1]} =~ ^(-a|--advice)$ ]] && words=(willread dontneed) ;;
       mirror) [ "$COMP_CWORD" = 2 ] && words=(create extend split verify resync) ;;

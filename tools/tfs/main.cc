@@ -33,6 +33,7 @@ const CommandGroup kGroups[] = {
     {"Finding and identifying files",
      {&kFind, &kLocate, &kPath2fid, &kFid2path, &kDataVersion, &kGetname}},
     {"Datasets and caches", {&kPack, &kUnpack, &kIndex, &kWarmup, &kLadvise, &kCache}},
+    {"S3 buckets", {&kBucket, &kHsmState, &kHsmRestore, &kHsmRelease, &kHsmArchive}},
     {"Snapshots and backups", {&kClone, &kSnapshot, &kRemove, &kBackup, &kRecover}},
     {"Space, quotas and limits", {&kDf, &kDu, &kQuota, &kSetquota, &kProject, &kQos}},
     {"Health and performance",

@@ -2,7 +2,7 @@ tfs_includes = [includes, include_directories('..')]
 
 tfs_sources = []
 tfs_per_file_sources = [] # These compute for each of millions of files, so they are optimized.
-foreach folder : ['access', 'activity', 'admin', 'backup', 'cache', 'cli', 'client', 'doctor', 'du', 'find',
+foreach folder : ['access', 'activity', 'admin', 'backup', 'bucket', 'cache', 'cli', 'client', 'doctor', 'du', 'find',
     'keys', 'layout', 'locate', 'lustre', 'move', 'pack', 'quota', 'rebalance', 'snapshot', 'status', 'tier', 'volume']
   subdir(folder)
 endforeach

@@ -8,6 +8,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/health/backup_health.h"
+#include "admin/health/bucket_health.h"
 #include "admin/health/replication.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -78,6 +79,7 @@ HealthReport examineHealth(const Mount& mount, const HealthChecks& checks) {
   if (status.error.empty()) add(checks.manager(mount, survey));
   add({diagnoseBackups(status.config, std::time(nullptr))});
   add({diagnoseSchedules(mount, status.config, std::time(nullptr))});
+  if (status.error.empty()) add(checkBuckets(mount, survey));
   add(checks.clocks(mount, survey));
   if (status.error.empty()) add(checks.keys(mount, survey));
   std::ranges::stable_sort(report.findings, std::greater{}, &HealthFinding::severity);

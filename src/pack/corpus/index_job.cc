@@ -13,9 +13,11 @@
 
 #include "pack/codec.h"
 #include "pack/corpus/corpus_scan.h"
+#include "pack/released_files.h"
 #include "pack/scan.h"
 #include "pack/shard_reader.h"
 #include "trainfs/base/values.h"
+#include "tree/bucket_tasks.h"
 
 namespace trainfs::tfs::pack {
 namespace {
@@ -74,6 +76,7 @@ IndexTotals indexPackedShards(const IndexJob& job, Workers& workers) {
   IndexTotals totals{.files = shards.size(),
                      .directory = job.output.empty() ? job.source : job.output};
   const File lock = lockIndexDirectory(totals.directory);
+  announceDownload(job.source, shards, false, workers);
   std::atomic<uint64_t> unchanged{0};
   workers.run("indexing shards", shards.size(), 0, [&](size_t number) {
     const ListedShard& shard = shards[number];
@@ -251,18 +254,25 @@ void indexCorpusFiles(const IndexJob& job, std::vector<CorpusFile>& files, Worke
                       IndexTotals& totals) {
   const File lock = lockIndexDirectory(totals.directory);
   const auto earlier = readIndexedFiles(totals.directory);
-  uint64_t totalBytes = 0;
-  for (const CorpusFile& file : files) totalBytes += file.sizeBytes;
-  std::atomic<uint64_t> unchanged{0};
-  workers.run("indexing files", files.size(), totalBytes, [&](size_t number) {
+  std::vector<SourceFile> unread(files.size());  // without a name: the file is unchanged
+  std::atomic<uint64_t> unchanged{0}, totalBytes{0};
+  workers.run("looking for changed files", files.size(), 0, [&](size_t number) {
     CorpusFile& file = files[number];
     const auto row = job.rereadsAll ? earlier.end() : earlier.find(encodeName(file.name));
     if (row != earlier.end() && takeEarlierIndex(totals.directory, row->second, file)) {
       ++unchanged;
-      workers.advance(file.sizeBytes);
-    } else {
-      writeCorpusIndex(totals.directory, number, file, workers);
+      return;
     }
+    totalBytes += file.sizeBytes;
+    unread[number] = {
+        .name = file.path, .sizeBytes = file.sizeBytes, .isReleased = isReleasedFile(file.path)};
+  });
+  announceDownload(unread, workers);
+  RestoreAhead restores("", files.size(), [&](size_t number) { return &unread[number]; });
+  workers.run("indexing files", files.size(), totalBytes, [&](size_t number) {
+    if (unread[number].name.empty()) return;
+    restores.reach(number);
+    writeCorpusIndex(totals.directory, number, files[number], workers);
   });
   if (workers.code() != 0) throw Failure(workers.code(), "the index was not updated");
   for (const CorpusFile& file : files) {

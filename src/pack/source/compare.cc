@@ -5,6 +5,7 @@
 #include <atomic>
 
 #include "pack/pack_job.h"
+#include "pack/released_files.h"
 #include "pack/shard_reader.h"
 #include "pack/source/row_reader.h"
 
@@ -36,6 +37,7 @@ uint64_t sourceDigest(const PackJob& job, const SourceFile& listed) {
 
 void compareWithSource(PackJob job, Workers& workers) {
   std::vector<SourceFile> files = listSource(job, workers).files;
+  announceDownload(files, workers);
   applyNaming(files, job.options, job.plan);
   const auto shards = readManifest(job.target).all();
   std::vector<std::atomic<uint64_t>> digests(files.size());
@@ -57,9 +59,11 @@ void compareWithSource(PackJob job, Workers& workers) {
   if (shardsRead != shards.size()) return;
   constexpr size_t kTasksMax = 4096;
   const size_t tasks = std::min(files.size(), kTasksMax);
+  RestoreAhead restores(job.source, files.size(), [&](size_t i) { return &files[i]; });
   workers.run("comparing with the source", tasks, 0, [&](size_t task) {
-    for (size_t i = task; i < files.size(); i += tasks)
+    for (size_t i = task * files.size() / tasks; i < (task + 1) * files.size() / tasks; ++i)
       workers.attempt([&] {
+        restores.reach(i);
         if (sourceDigest(job, files[i]) == digests[i]) return;
         throw Failure(EBADMSG, job.source + "/" + files[i].path() +
                                    (digests[i] == 0 ? ": it is not in the shards"

@@ -27,7 +27,7 @@ echo "-- verify"
 "$tfs" setstripe --copies 3 -c 2 "$mnt/sparse"
 printf end | dd of="$mnt/sparse" bs=1 seek=1T status=none
 expect "$mnt/sparse: ok" "$tfs" mirror verify -v "$mnt/sparse"
-expect '{"bytes_read":3145728,"failures":0,"files_verified":1}' "$tfs" mirror verify --json "$mnt/file"
+expect '{"bytes_read":3145728,"failures":0,"files_released":0,"files_verified":1}' "$tfs" mirror verify --json "$mnt/file"
 flip_bit "$(replicas_of "$mnt/file" ost2)" 70000
 # An object that was just written may have no stored checksums yet. Its copies then merely differ.
 refused 5 "'$mnt/file': component 1, stripe 0: the copy .*OST 2" "$tfs" mirror verify "$mnt"

@@ -18,6 +18,7 @@
 #include "tfs/cli/command.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/types.h"
+#include "tree/bucket_tasks.h"
 #include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
@@ -160,6 +161,7 @@ class MountJob {
       if (error != 0 && error != EBUSY) explain(path, error);
       return;
     }
+    if (within(status) != 0 && !restoreIfReleased(found, *file->descriptor)) return;
     file->next = job_.startBytes;
     file->end = job_.startBytes + within(status);
     const uint64_t parts = (within(status) + kPartBytes - 1) / kPartBytes;
@@ -168,6 +170,21 @@ class MountJob {
         if (const auto shared = weak.lock()) fetchParts(*shared);
       });
     fetchParts(*file);
+  }
+
+  // False: that has failed. The size of the cache limits the download, because the job stops there.
+  bool restoreIfReleased(const Visit& found, int file) {
+    if (!isReleasedFile(found.reachable())) return true;
+    if (!hasMetReleased_.exchange(true)) {
+      const std::lock_guard lock(mutex_);
+      warning(job_.command, "released files are downloaded first; 'tfs bucket load' is faster");
+    }
+    const Failure error = awaitRestore(file, [this] { return walk_.isCancelled(); });
+    if (error.code == ENXIO || error.code == ECANCELED)
+      stop(error.code, printable(found.path) + ": " + error.message);
+    else if (error)
+      fail(found.path, error.code, error.message);
+    return !error;
   }
 
   void fetchParts(OpenFile& file) {
@@ -253,6 +270,7 @@ class MountJob {
   const Clock::time_point began_ = Clock::now();
   std::mutex mutex_;  // for the totals and the terminal
   uint64_t files_ = 0, doneBytes_ = 0;
+  std::atomic<bool> hasMetReleased_{false};
   TreeWalk walk_;  // last, because its threads use the rest
 };
 

@@ -25,7 +25,7 @@ extern const Command kSetstripe, kGetstripe, kFind, kPath2fid, kFid2path, kDf, k
     kChangelogClear, kQuota, kSetquota, kProject, kMkdir, kGetdirstripe, kMigrate, kPool, kGetParam,
     kSetParam, kUpgrade, kHealth, kClients, kOst, kChain, kScrub, kMirror, kRebalance, kTier,
     kHeatGet, kLocate, kSetdirstripe, kGetname, kDataVersion, kWarmup, kLadvise, kCache, kClient,
-    kPack, kUnpack, kIndex, kDu;
+    kPack, kUnpack, kIndex, kDu, kBucket, kHsmState, kHsmRestore, kHsmRelease, kHsmArchive;
 
 // "tfs NAME: WHAT" and where help is, on stderr. Returns kExitUsage.
 int usageError(const char* command, const std::string& what);

@@ -21,9 +21,10 @@ constexpr Gap kCommandGaps[] = {
     {"unlink_foreign", "", "trainfs has no foreign files or directories; use rm or rmdir"},
     {"flushctx", "", "trainfs uses keys instead of Kerberos; see 'tfs key'"},
     {"rmfid", "", "use 'tfs fid2path -0 MOUNT FID... | xargs -0 rm --'"},
-    {"hsm hsm_state hsm_set hsm_clear hsm_action hsm_archive hsm_restore hsm_release hsm_remove "
-     "hsm_cancel",
-     "", "trainfs has no external archive; 'tfs tier' moves files between hot and cold pools"},
+    {"hsm", "", "use 'tfs hsm_state', 'tfs hsm_restore', 'tfs hsm_release' or 'tfs hsm_archive'"},
+    {"hsm_set hsm_clear", "", "the MDS sets the flags by itself; see 'tfs hsm_state'"},
+    {"hsm_action hsm_cancel", "", "tasks are not addressed one by one; see 'tfs bucket status'"},
+    {"hsm_remove", "", "trainfs never deletes an object in a bucket"},
     {"swap_layouts", "", "objects belong to one inode; 'tfs migrate' gives a file a new layout"},
     {"getsom somsync", "", "the MDS maintains exact sizes by itself; use stat"},
     {"heat_set", "", "use 'tfs tier pin' for one file, or 'tfs set_param heat=on|off' for all"},
@@ -55,7 +56,7 @@ constexpr Gap kOptionGaps[] = {
     {"quota setquota", "pool lqa", "limits apply to the whole file system"},
     {"quota", "o ost m mdt", "usage is not counted per target"},
     {"quota", "blocks inodes filesystem mount-point delimiter", "use --json to select values"},
-    {"data_version", "s set-hsm", "trainfs has no external archive"},
+    {"data_version", "s set-hsm", "the MDS knows by itself which files are dirty"},
 };
 
 }  // namespace

@@ -201,7 +201,8 @@ matches 1M) and ages are rounded down (36 hours match 1 day).
                              directory's own default layout
   -stripe-size, -S [+-]N     the same for the stripe size, in bytes or with a suffix
   -pool NAME             a component uses this pool
-  -layout, -L WHERE      a component is stored on OSTs (raid0) or on the MDT (mdt)
+  -layout, -L WHERE      a component is stored on OSTs (raid0) or on the MDT (mdt), or the data is
+                             only in a bucket (released)
   -component-count [+-]N     number of components; a plain layout has 0
   -component-start [+-]N; -component-end, -E [+-]N    a component starts or ends at this offset
   -component-flags [^]init   a component has objects, or with ^ has none

@@ -200,9 +200,10 @@ Test makePool(const std::string& value, const FindContext&) {
 
 Test makeLayout(const std::string& value, const FindContext&) {
   const auto kinds = splitAtCommas(value);
-  for (const std::string& kind : kinds)  // No file is released to an archive.
+  for (const std::string& kind : kinds)
     if (!hasWord("raid0 mdt released", kind)) return nullptr;
   return onLayout([kinds](const Layout& layout) {
+    if (layout.released) return std::ranges::count(kinds, "released") != 0;
     return std::ranges::any_of(layout.components, [&](const Component& component) {
       return std::ranges::count(kinds, component.isOnMdt() ? "mdt" : "raid0") != 0;
     });

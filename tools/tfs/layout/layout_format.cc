@@ -158,7 +158,9 @@ void Formatter::stripeBlock(size_t index, bool composite) {
   separator_.clear();
   field(kFieldStripeCount, "stripe_count", unset ? "0" : std::to_string(shownCount(component)));
   field(kFieldStripeSize, "stripe_size", unset ? "0" : std::to_string(component.stripeBytes));
-  field(kFieldPattern, "pattern", patternName(component.pattern));
+  // A component on the MDT keeps its pattern, so that the YAML still serves as a template.
+  bool released = striped_.layout.released && !component.isOnMdt();
+  field(kFieldPattern, "pattern", released ? "released" : patternName(component.pattern));
   if (!striped_.isDirectory)
     field(kFieldGeneration, "layout_gen",
           composite ? "0" : std::to_string(striped_.layout.generation));
@@ -443,6 +445,7 @@ nlohmann::json stripedJson(const Striped& striped) {
     shown["inherited"] = striped.inherited;
   else
     shown["generation"] = striped.layout.generation;
+  if (striped.layout.released) shown["released"] = true;
   return shown;
 }
 

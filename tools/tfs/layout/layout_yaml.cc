@@ -158,7 +158,8 @@ class TemplateReader {
       fail(pattern->line, "overstriping is not supported: a file has one stripe per OST");
     // Older releases of lfs print numbers.
     if (name == "mdt" || name == "100") return true;
-    if (name != "raid0" && name != "0" && name != "1") failValue(*pattern, "raid0 or mdt");
+    if (name != "raid0" && name != "released" && name != "0" && name != "1")
+      failValue(*pattern, "raid0 or mdt");
     return false;
   }
 

@@ -103,6 +103,7 @@ int copyLayout(SetstripeRequest& request) {
                    source.error().code());
   request.layout = *source;
   request.layout.generation = 0;
+  request.layout.released = false;
   for (Component& component : request.layout.components) {
     component.chains.clear();
     component.exists.clear();

@@ -38,7 +38,7 @@ std::string copiesText(const std::vector<Copy>& copies) {
 }
 
 nlohmann::json rangeJson(const LocatedRange& range) {
-  constexpr std::array<const char*, 3> kKindNames = {"ost", "mdt", "hole"};
+  constexpr std::array<const char*, 4> kKindNames = {"ost", "mdt", "hole", "released"};
   std::set<std::string> nodes, racks;
   auto stripes = nlohmann::json::array();
   for (const auto& stripe : range.stripes) {
@@ -66,7 +66,8 @@ nlohmann::json rangeJson(const LocatedRange& range) {
 uint64_t LocatedFile::storedBytes() const {
   uint64_t bytes = 0;
   for (const auto& range : ranges) {
-    if (range.kind == LocatedRange::Kind::kMdt) bytes += range.endBytes - range.startBytes;
+    if (range.kind == LocatedRange::Kind::kMdt || range.kind == LocatedRange::Kind::kReleased)
+      bytes += range.endBytes - range.startBytes;
     for (const auto& stripe : range.stripes) bytes += stripe.bytes;
   }
   return bytes;
@@ -75,6 +76,10 @@ uint64_t LocatedFile::storedBytes() const {
 LocatedFile locateFile(std::string path, uint64_t sizeBytes, const Layout& layout,
                        const ClusterStatus& status) {
   LocatedFile file{.path = std::move(path), .sizeBytes = sizeBytes};
+  if (layout.released) {
+    file.ranges.push_back({LocatedRange::Kind::kReleased, 0, sizeBytes});
+    return file;
+  }
   uint64_t reached = 0;
   for (size_t number = 0; number < layout.components.size() && reached < sizeBytes; ++number) {
     const Component& component = layout.components[number];
@@ -101,7 +106,9 @@ std::string locatedText(const LocatedFile& file) {
   std::string text = fmt::format("{}: {}\n", printable(file.path), formatBytes(file.sizeBytes));
   for (const auto& range : file.ranges) {
     text += fmt::format("  [{}, {}): ", range.startBytes, range.endBytes);
-    if (range.kind != LocatedRange::Kind::kOst) {
+    if (range.kind == LocatedRange::Kind::kReleased) {
+      text += "released: only in a bucket\n";
+    } else if (range.kind != LocatedRange::Kind::kOst) {
       text += range.kind == LocatedRange::Kind::kMdt ? "on the MDT\n" : "hole\n";
     } else if (range.stripes.front().bytes == range.endBytes - range.startBytes) {
       text += copiesText(range.stripes.front().copies) + "\n";

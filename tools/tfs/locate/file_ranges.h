@@ -16,7 +16,7 @@ struct LocatedStripe {
 };
 
 struct LocatedRange {
-  enum class Kind : uint8_t { kOst, kMdt, kHole };
+  enum class Kind : uint8_t { kOst, kMdt, kHole, kReleased };
   Kind kind = Kind::kOst;
   uint64_t startBytes = 0, endBytes = 0;
   // Byte x is in stripe (x - startBytes) / stripeBytes % stripeCount.

@@ -67,12 +67,16 @@ int checkInputs(int result, size_t files, const NodeSet& nodes) {
 int scoreNodes(const LocateRequest& request) {
   NodeSet nodes(request.hosts);
   Ranking ranking;
-  size_t files = 0;
+  size_t files = 0, released = 0;
   const int result = readInputs(request, nodes, [&](const LocatedFile& file) {
     ranking.add(nodes.sharesOf(file));
     ++files;
+    if (!file.ranges.empty() && file.ranges[0].kind == LocatedRange::Kind::kReleased) ++released;
   });
   if (const int error = checkInputs(result, files, nodes)) return error;
+  if (released != 0)
+    warning(kLocateName,
+            fmt::format("released files are on no node: {}; see 'tfs bucket load'", released));
   NodeReports reports = ranking.reports(nodes);
   if (request.hosts.empty() && request.top == 0)
     std::erase_if(reports, [](const NodeReport& report) { return report.score() == 0; });

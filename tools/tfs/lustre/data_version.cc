@@ -22,6 +22,7 @@
 #include "tfs/cli/command_line.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/result.h"
+#include "tree/bucket_tasks.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -97,6 +98,8 @@ Result<uint64_t> dataVersionOf(const std::string& path) {
   Descriptor file(open(path.c_str(), flags | O_NOATIME));
   if (!file && errno == EPERM) file = Descriptor(open(path.c_str(), flags));
   if (!file) return Errno(errno);
+  if (isReleasedFile(path))
+    warning(kDataVersion.name, "'" + path + "' is released, so reading it downloads it");
   for (int attempt = 1;; ++attempt) {
     auto version = checksumOfContent(file);
     if (version.errnoOrZero() != EBUSY || attempt == kVersionAttempts) return version;

@@ -113,6 +113,7 @@ class Migrator {
     Descriptor file;
     ino_t inode;
     FileExtent extent;
+    bool isNamed;
     bool isRunning = false;
     Clock::time_point since = {};  // when it started; if it is not running, when it may start
     uint64_t plannedBytes = 0, bytes = 0;
@@ -147,7 +148,7 @@ class Migrator {
   // Errors are left for the second walk to report.
   void survey(FileSet& set, const FoundFile& file, SpaceNeed& need) {
     const auto present = readLayout(file.reachable, file.isNamed);
-    if (!present) return;
+    if (!present || present->released) return;
     set.refreshFor(*present);
     const auto target = targetFor(*present, migration_.change, set.status());
     if (!target.error.empty() || isSkipped(*present, target.layout, set)) return;
@@ -166,8 +167,8 @@ class Migrator {
         failures_.add(found.path, file.error().code());
       return;
     }
-    tasks_.push_back(
-        {set, found.path, *std::move(file), found.status.st_ino, extentOf(found.status)});
+    tasks_.push_back({set, found.path, *std::move(file), found.status.st_ino,
+                      extentOf(found.status), found.isNamed});
     if (advance(tasks_.back())) tasks_.pop_back();
   }
 
@@ -208,6 +209,12 @@ class Migrator {
     };
     const auto present = layoutOf(task.file);
     if (!present) return fail(present.error().code(), layoutError(present.error().code()));
+    if (present->released && task.isNamed)
+      return fail(ENODATA, "it is released, so it has no data here; see 'tfs bucket load'");
+    if (present->released) {
+      ++totals_.releasedFiles;
+      return true;
+    }
     task.set.refreshFor(*present);
     const auto target = targetFor(*present, migration_.change, task.set.status());
     if (!target.error.empty()) return fail(EINVAL, target.error);
@@ -236,7 +243,9 @@ class Migrator {
 
   bool conclude(Task& task, const JobState& state) {
     task.isRunning = false;
-    if (state.error == ESTALE && ++task.setbacks <= kSetbacksMax) return retry(task, {});
+    // ENODATA: it has just been released.
+    if ((state.error == ESTALE || state.error == ENODATA) && ++task.setbacks <= kSetbacksMax)
+      return retry(task, {});
     if (state.error == ENOSPC && isSpaceComing() &&
         (task.bytes == 0 || ++task.setbacks <= kSetbacksMax))
       return retry(task, kNoSpaceDelay);

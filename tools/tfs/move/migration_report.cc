@@ -33,6 +33,8 @@ std::string summaryText(const MigrationTotals& totals) {
                      " (" + formatBytes(totals.copiedBytes) + ")";
   if (totals.skippedFiles != 0)
     text += ", " + std::to_string(totals.skippedFiles) + " already in place";
+  if (totals.releasedFiles != 0)
+    text += ", " + std::to_string(totals.releasedFiles) + " released and not moved";
   if (totals.failures != 0) text += ", " + std::to_string(totals.failures) + " failed";
   return totals.interrupted ? text + "; interrupted" : text;
 }
@@ -42,6 +44,7 @@ std::string summaryJson(const MigrationTotals& totals) {
                    {"interrupted", totals.interrupted},
                    {"files_moved", totals.movedFiles},
                    {"files_skipped", totals.skippedFiles},
+                   {"files_released", totals.releasedFiles},
                    {"failures", totals.failures},
                    {"bytes_copied", totals.copiedBytes},
                    {"seconds", std::round(totals.seconds * 1000) / 1000}});

@@ -12,6 +12,7 @@ struct MigrationTotals {
   uint64_t copiedBytes = 0;  // in a dry run, an estimate
   double seconds = 0;
   bool dryRun = false, interrupted = false;
+  uint64_t releasedFiles = 0;  // in trees; they are passed over
 };
 
 // `doneBytes` is the part of plannedBytes that has been dealt with.

@@ -60,6 +60,7 @@ class Verifier {
     hideProgress();
     if (check_.json)
       printJsonLine({{"files_verified", verified_},
+                     {"files_released", released_},
                      {"failures", failures_.count()},
                      {"bytes_read", readBytes_}});
     return failures_.firstError();
@@ -75,6 +76,10 @@ class Verifier {
   void verify(FileSet& set, const FoundFile& found) {
     const auto file = found.open();
     if (!file) return failures_.add(found.path, file.error().code());
+    if (const auto layout = layoutOf(*file); layout && layout->released) {
+      ++released_;
+      return printVerdict(found, "released, so it has no copies here");
+    }
     auto problems = inspect(set, *file);
     // A write in flight, or a member that has just failed, also looks like a difference.
     if (std::ranges::any_of(problems, [](const auto& each) { return each.error != EHOSTDOWN; })) {
@@ -84,9 +89,13 @@ class Verifier {
     for (const Problem& problem : problems) failures_.add(found.path, problem.error, problem.text);
     if (!problems.empty()) return;
     ++verified_;
+    printVerdict(found, "ok");
+  }
+
+  void printVerdict(const FoundFile& found, const char* verdict) const {
     if (!check_.verbose || check_.json) return;
     hideProgress();
-    std::printf("%s: ok\n", printable(found.path).c_str());
+    std::printf("%s: %s\n", printable(found.path).c_str(), verdict);
   }
 
   Problems inspect(FileSet& set, const Descriptor& file) {
@@ -155,7 +164,7 @@ class Verifier {
 
   const ReplicaCheck& check_;
   Failures failures_{"mirror verify"};
-  uint64_t verified_ = 0, readBytes_ = 0;
+  uint64_t verified_ = 0, released_ = 0, readBytes_ = 0;
   Clock::time_point refreshedAt_ = Clock::now();
   Clock::time_point nextProgress_ = Clock::now() + kVerifyProgressInterval;
 };

@@ -38,10 +38,11 @@ std::string progressLine(const HealthReport& report, const ReplicationSummary& s
 }
 
 // A script waits for the servers and the copies, as between the steps of an upgrade. It must not be
-// stopped by one node with an old key, or by a manager that it has yet to start.
+// stopped by one node with an old key, or by a manager or bucket agent that it has yet to start.
 void demoteFindingsThatNeedNoWait(HealthReport& report) {
   for (auto& finding : report.findings)
-    if (finding.kind.starts_with("key_") || finding.kind == kNoManagerKind)
+    if (finding.kind.starts_with("key_") || finding.kind.starts_with("bucket_") ||
+        finding.kind == kNoManagerKind)
       finding.severity = Severity::kNotice;
   std::ranges::stable_sort(report.findings, std::greater{}, &HealthFinding::severity);
 }
@@ -134,10 +135,10 @@ int runHealth(int argc, char** argv) {
 
 constexpr const char* kHealthHelp = R"(Usage: tfs health [--wait SECONDS] [--json] [PATH|SOURCE]
 Checks quorum, leaders, replica lag, OSTs, the copies of file data, scrub results, refused targets,
-connection limits, space, versions, keys and the manager. Each finding names the target, the cause,
-the effect and a remedy. It also names the checks that it could not make. PATH is any path on the
-file system (default: all that are mounted). With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is
-needed.
+connection limits, space, versions, keys, buckets and the manager. Each finding names the target,
+the cause, the effect and a remedy. It also names the checks that it could not make. PATH is any
+path on the file system (default: all that are mounted). With a SOURCE, HOST[,HOST...]:/FSNAME, no
+mount is needed.
 
 The exit status is 0 if the file system is healthy, 1 if it is degraded and 2 if it is unavailable.
 

@@ -14,9 +14,11 @@
 #include "admin/output/progress.h"
 #include "auth/keyring.h"
 #include "client/ops/attribute_ops.h"
+#include "library/agent/bucket_call.h"
 #include "library/api/handles.h"
 #include "library/ops/attributes.h"
 #include "library/ops/listing.h"
+#include "library/ops/names.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -188,6 +190,13 @@ Result<std::vector<NameOf>> Volume::names(InodeId inode) {
   return state_->run<std::vector<NameOf>>([&](Call& call) { return fetchNames(call, inode); });
 }
 
+Result<std::vector<std::string>> Volume::firstNames(InodeId directory) {
+  WalkLevel level(state_->session->client(), directory, "");
+  const auto count = state_->run<size_t>([&](Call& call) { return readLevel(call, level); });
+  if (!count) return count.error();
+  return std::vector<std::string>(level.names.begin(), level.names.end());
+}
+
 void Volume::walk(const VolumeFile& top, const std::string& shownAs, const Visitor& visit,
                   const Complaint& complain) {
   Progress progress("files");
@@ -235,6 +244,23 @@ int Volume::removeXattr(InodeId inode, const std::string& name) {
     return library::removeXattr(call, found, name);
   };
   return state_->runAsRoot<Done>(inode, remove).errnoOrZero();
+}
+
+int Volume::makeDirectory(const std::string& path) {
+  const auto make = [&](Call& call) {
+    return library::makeNode(call, path, {.mode = S_IFDIR | 0755});
+  };
+  return library::runMetadataCall<Done>(state_->actor, make).errnoOrZero();
+}
+
+int Volume::removeFile(const std::string& path) {
+  const auto remove = [&](Call& call) { return library::removeFile(call, path); };
+  return library::runMetadataCall<Done>(state_->actor, remove).errnoOrZero();
+}
+
+int Volume::callBucket(InodeId inode, std::string_view request, std::string& reply) {
+  trainfs_volume volume{state_->actor.connection, state_->actor.identity, state_->actor.umask};
+  return -library::callBucket(&volume, inode.value, request, reply);
 }
 
 Result<std::string> Volume::getXattr(InodeId inode, const std::string& name) {

@@ -1,12 +1,13 @@
 // The directories and attributes of a file system that is not mounted, for the commands that take
 // HOST:/FSNAME/PATH. It is a session of the client library, with the key of this command, and needs
-// no FUSE. Belongs to one thread.
+// no FUSE. Thread-safe, except for walk().
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "admin/cluster/mount_attributes.h"
@@ -35,6 +36,9 @@ class Volume {
   // As readNames().
   Result<std::vector<NameOf>> names(InodeId inode);
 
+  // Some entries of a directory; none only if it is empty.
+  Result<std::vector<std::string>> firstNames(InodeId directory);
+
   // As TreeWalk. The paths start with `shownAs`.
   using Visitor =
       std::function<bool(const std::string& path, const VolumeFile& file, unsigned depth)>;
@@ -46,6 +50,10 @@ class Volume {
   int setProject(InodeId inode, uint32_t project, bool inherits);
   int setXattr(InodeId inode, const std::string& name, const std::string& value);
   int removeXattr(InodeId inode, const std::string& name);
+  int makeDirectory(const std::string& path);
+  int removeFile(const std::string& path);
+  // With the encoded messages of buckets.capnp. `reply` is empty if no MDS has replied.
+  int callBucket(InodeId inode, std::string_view request, std::string& reply);
   Result<std::string> getXattr(InodeId inode, const std::string& name);
 
  private:

@@ -1,0 +1,228 @@
+#include "tree/bucket_tasks.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "base/descriptor_limit.h"
+#include "trainfs/protocol/ioctls.h"
+#include "tree/layout_xattr.h"
+
+namespace trainfs::tfs {
+namespace {
+
+using rpc::bucket::TaskKind;
+
+constexpr size_t kBucketTaskThreads = 16, kBucketTasksMax = 1024;
+constexpr std::chrono::milliseconds kBucketTaskWait{200}, kBucketRetryPause{50};
+// A writer's close reaches the MDS a moment after it has returned.
+constexpr std::chrono::seconds kBucketBusyTimeout{1};
+constexpr std::chrono::seconds kBucketWarningInterval{30};
+
+BucketReply submitBucketTask(const BucketChannel& channel, TaskKind kind, uint64_t task,
+                             std::chrono::milliseconds wait) {
+  return channel([&](rpc::bucket::Request::Builder request) {
+    auto submit = request.initSubmit();
+    submit.setKind(kind);
+    submit.setTask(task);
+    submit.setWaitMilliseconds(wait.count());
+  });
+}
+
+BucketReply askBucketState(const BucketChannel& channel) {
+  return channel([](rpc::bucket::Request::Builder request) { request.setState(); });
+}
+
+Failure bucketTaskFailure(const BucketReply& reply) {
+  if (reply.error() != ENXIO) return {reply.error(), reply.errorText()};
+  const bool hasText = reply.get().getMessage().size() != 0;
+  return {ENXIO,
+          (hasText ? reply.errorText() : "no agent has its bucket") + "; " + kBucketAgentAdvice};
+}
+
+// Other clients and the agents can undo a task before its caller hears of its end.
+Failure checkBucketTask(const BucketChannel& channel, TaskKind kind) {
+  const BucketReply state = askBucketState(channel);
+  if (state.error() != 0) return bucketTaskFailure(state);
+  const auto file = state.get().getFile();
+  if (kind == TaskKind::RESTORE && file.getReleased())
+    return {EAGAIN, "it was restored, but has been released again; see 'tfs df'"};
+  if (kind == TaskKind::RELEASE && !file.getReleased() && file.getSizeBytes() != 0)
+    return {EBUSY, "it was released, but another program has read or written it since"};
+  if (kind == TaskKind::EXPORT && (file.getDirty() || file.getOrigin().getEtag().size() == 0))
+    return {EBUSY, "it has changed during the export; run the command again"};
+  return {};
+}
+
+}  // namespace
+
+BucketReply callBucket(int file, const FillBucketRequest& fill) {
+  const std::string request = encodeBucketRequest(fill);
+  client::BucketCall call;
+  if (request.size() > call.message.size()) return BucketReply(E2BIG);
+  call.messageBytes = request.copy(call.message.data(), request.size());
+  if (TEMP_FAILURE_RETRY(ioctl(file, client::kBucketCall, &call)) != 0) return BucketReply(errno);
+  const size_t bytes = std::min<size_t>(call.messageBytes, call.message.size());
+  return BucketReply(static_cast<int>(call.error), {call.message.data(), bytes});
+}
+
+BucketChannel bucketChannelOf(Descriptor file) {
+  return [file = std::make_shared<Descriptor>(std::move(file))](const FillBucketRequest& fill) {
+    return callBucket(**file, fill);
+  };
+}
+
+Descriptor openForBucketCall(const std::string& path) {
+  return Descriptor(open(path.c_str(), O_RDONLY | O_DIRECT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
+}
+
+bool isReleasedFile(const std::string& path) {
+  const auto layout = readLayout(path);
+  return layout && layout->released;
+}
+
+Failure requestRestore(const std::string& path) {
+  Descriptor file = openForBucketCall(path);
+  if (!file) return {};
+  const auto reply = submitBucketTask(bucketChannelOf(std::move(file)), TaskKind::RESTORE, 0, {});
+  return reply.error() == ENXIO ? bucketTaskFailure(reply) : Failure();
+}
+
+Failure awaitRestore(int file, const std::function<bool()>& isCancelled) {
+  const BucketChannel channel = [file](const auto& fill) { return callBucket(file, fill); };
+  for (uint64_t task = 0; !isCancelled();) {
+    const auto reply = submitBucketTask(channel, TaskKind::RESTORE, task, std::chrono::seconds(1));
+    task = reply.get().getTask();
+    if (reply.error() == 0) return {};
+    if (reply.error() == EAGAIN)
+      std::this_thread::sleep_for(kBucketTaskWait);
+    else if (reply.error() != EINPROGRESS)
+      return bucketTaskFailure(reply);
+  }
+  return {ECANCELED, std::strerror(ECANCELED)};
+}
+
+struct BucketTasks::Task {
+  Outcome outcome;
+  BucketChannel channel;
+  uint64_t id = 0, doneBytes = 0;
+  Clock::time_point busySince = {};
+};
+
+BucketTasks::BucketTasks(Options options)
+    : options_(std::move(options)),
+      tasksMax_(std::clamp<size_t>(raiseDescriptorLimit() / 2, 1, kBucketTasksMax)),
+      pool_(kBucketTaskThreads) {}
+
+// New tasks go to the null lane, so the agents get them before a thread waits for another task.
+void BucketTasks::add(std::string path, uint64_t sizeBytes, BucketChannel channel) {
+  waitUntilFewerThan(tasksMax_);
+  if (stopped_) return;
+  ++unfinished_;
+  const auto task = std::make_shared<Task>(Task{{std::move(path), sizeBytes}, std::move(channel)});
+  pool_.post(nullptr, [this, task] { step(task); });
+}
+
+void BucketTasks::finish() {
+  waitUntilFewerThan(1);
+}
+
+void BucketTasks::waitUntilFewerThan(size_t limit) {
+  do {
+    std::vector<Outcome> outcomes;
+    std::string reason;
+    {
+      MutexLock lock(mutex_);
+      if (ended_.empty() && unfinished_ >= limit) changed_.wait_for(lock, kBucketTaskWait);
+      outcomes.swap(ended_);
+      reason.swap(reason_);
+    }
+    for (const Outcome& outcome : outcomes) {
+      if (stopped_) return;
+      --unfinished_;
+      const int code = outcome.error.code;
+      stopped_ = code == ENXIO || code == ENOSPC || code == ENOTCONN || code == ECONNABORTED;
+      options_.ended(outcome);
+    }
+    const auto now = Clock::now();
+    if (!reason.empty() && reason != shownReason_ && now >= nextWarning_) {
+      nextWarning_ = now + kBucketWarningInterval;
+      shownReason_ = reason;
+      options_.warn("waiting: " + reason);
+    }
+    if (options_.idle && now >= nextIdle_) {
+      nextIdle_ = now + kBucketTaskWait;
+      options_.idle();
+    }
+  } while (unfinished_ >= limit && !stopped_);
+}
+
+void BucketTasks::step(const std::shared_ptr<Task>& task) {
+  if (stopped_) return;
+  try {
+    if (!advance(*task)) return pool_.post(this, [this, task] { step(task); });
+  } catch (const kj::Exception&) {
+    task->outcome.error = {EPROTO, "malformed reply from the MDS"};
+  }
+  partialBytes_ -= task->doneBytes;
+  task->channel = nullptr;
+  const MutexLock lock(mutex_);
+  ended_.push_back(std::move(task->outcome));
+  changed_.notify_one();
+}
+
+// True once the task has its outcome.
+bool BucketTasks::advance(Task& task) {
+  const auto wait = task.id == 0 ? std::chrono::milliseconds() : kBucketTaskWait;
+  const BucketReply reply = submitBucketTask(task.channel, options_.kind, task.id, wait);
+  task.id = reply.get().getTask();
+  task.outcome.wasNeeded |= task.id != 0;
+  switch (reply.error()) {
+    case 0:
+      if (task.outcome.wasNeeded) task.outcome.error = checkBucketTask(task.channel, options_.kind);
+      return true;
+    case EINPROGRESS: {
+      const uint64_t bytes = std::min(reply.get().getProgress().getBytes(), task.outcome.sizeBytes);
+      partialBytes_ += bytes - std::exchange(task.doneBytes, bytes);
+      noteWaiting(reply.get().getMessage().cStr());
+      return !options_.waits;
+    }
+    case EAGAIN:
+      task.id = 0;
+      std::this_thread::sleep_for(kBucketRetryPause);
+      noteWaiting("the queue of the MDS is full");
+      return false;
+    case EBUSY:
+      return concludeBusy(task, reply);
+    default:
+      task.outcome.error = bucketTaskFailure(reply);
+      return true;
+  }
+}
+
+bool BucketTasks::concludeBusy(Task& task, const BucketReply& reply) {
+  if (options_.kind == TaskKind::RELEASE &&
+      askBucketState(task.channel).get().getFile().getDirty()) {
+    task.outcome.error = {EBUSY, "it has changes that are not in the bucket; export it first"};
+    task.outcome.isDirty = true;
+    return true;
+  }
+  if (task.busySince == Clock::time_point()) task.busySince = Clock::now();
+  if (Clock::now() - task.busySince > kBucketBusyTimeout) {
+    task.outcome.error = bucketTaskFailure(reply);
+    return true;
+  }
+  task.id = 0;
+  std::this_thread::sleep_for(kBucketRetryPause);
+  return false;
+}
+
+void BucketTasks::noteWaiting(const std::string& reason) {
+  if (reason.empty()) return;
+  const MutexLock lock(mutex_);
+  reason_ = reason;
+}
+
+}  // namespace trainfs::tfs
