@@ -28,6 +28,7 @@ def check_coverage(run: Run) -> None:
     mds_probes.check_interfaces(schemas, run.rules, run.verdict)
     wanted = {*run.interfaces["Session"], *(f"op.{name}" for name in schemas["unions"]["Operation"])}
     wanted |= {f"batch.{name}" for name in schemas["enums"]["BatchedChange.Kind"]}
+    wanted |= {f"bucket.{name}" for name in schemas["unions"]["bucket.Request"]}
     unmatched = (wanted ^ session_probes.covered()) | (set(run.description["bulk"]) ^ bulk_probes.COVERED)
     run.verdict.require(not unmatched, f"requests without a probe, or the reverse: {unmatched}")
 

@@ -39,6 +39,8 @@ Json run(const Json& command, RpcCommands& rpc, BulkCommands& bulk) {
     return {{"schemas", rpc.describe()}, {"bulk", BulkCommands::operations()}};
   if (name == "connect") return rpc.connect(command);
   if (name == "call") return rpc.call(command);
+  if (name == "encode") return rpc.encode(command);
+  if (name == "decode") return rpc.decode(command);
   if (name == "locate") return BulkCommands::locate(command);
   if (name == "connectBulk") return bulk.connect(command);
   if (name == "exchange") return bulk.exchange(command);

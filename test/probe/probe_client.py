@@ -169,6 +169,14 @@ class Session:
     def batch(self, *changes: dict) -> dict:
         return self._in_slot("executeBatch", changes=changes)
 
+    def bucket_call(self, inode: int, /, **request: object) -> dict:
+        """The results are the fields of the Reply in buckets.capnp, and `error`."""
+        encoded = self.client.command("encode", type="bucket.Request", value=request)["bytes"]
+        reply = self.call("bucketCall", inode=inode, identity=self.client.identity, request=encoded)
+        if "results" in reply and (encoded := reply["results"].pop("reply", "")):
+            reply["results"] |= self.client.command("decode", type="bucket.Reply", bytes=encoded)["value"]
+        return reply
+
     def _in_slot(self, method: str, **params: object) -> dict:
         self.sequence += 1
         return self.call(method, slot=0, sequence=self.sequence, **params)

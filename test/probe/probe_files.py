@@ -34,6 +34,7 @@ class May(enum.Flag):
     REMOVE = enum.auto()
     OWN = enum.auto()  # what only the owner of a file may do
     ROOT = enum.auto()
+    ADMINISTER = enum.auto()  # the admin key
 
 
 EVERYTHING = ~May.NOTHING
@@ -97,6 +98,10 @@ class Place:
 
 
 def rights(key: str, kind: str) -> May:
+    return EVERYTHING if key == "admin" else file_rights(key, kind) & ~May.ADMINISTER
+
+
+def file_rights(key: str, kind: str) -> May:
     if key == "read-only":
         return LOOK
     if key == "directory":

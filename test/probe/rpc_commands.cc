@@ -1,5 +1,6 @@
 #include "probe/rpc_commands.h"
 
+#include <capnp/serialize.h>
 #include <kj/debug.h>
 
 #include <set>
@@ -116,6 +117,9 @@ RpcCommands::RpcCommands(kj::AsyncIoContext& io, const std::string& schemaDirect
                                                  kj::arrayPtr(&importPath_, 1));
     for (auto nested : file.getAllNested()) learn(nested, nested.getUnqualifiedName().cStr());
   }
+  learn(parser_.parseFromDirectory(*schemaDirectory_, kj::Path({"bucket", "buckets.capnp"}),
+                                   kj::arrayPtr(&importPath_, 1)),
+        "bucket");
 }
 
 void RpcCommands::learn(capnp::ParsedSchema schema, const std::string& name) {
@@ -129,6 +133,7 @@ void RpcCommands::learn(capnp::ParsedSchema schema, const std::string& name) {
           {"takes", capabilitiesIn(method.getParamType())},
           {"returns", capabilitiesIn(method.getResultType())}};
   } else if (node.isStruct()) {
+    structs_.emplace(name, schema.asStruct());
     for (auto member : schema.asStruct().getUnionFields())
       description_["unions"][name].push_back(member.getProto().getName().cStr());
   } else if (node.isEnum()) {
@@ -194,6 +199,22 @@ Json RpcCommands::call(const Json& command) {
   Json outcome = outcomeOf(kj::mv(reply));
   for (auto& next : pipelined) outcome["pipelined"].push_back(outcomeOf(kj::mv(next)));
   return outcome;
+}
+
+Json RpcCommands::encode(const Json& command) const {
+  capnp::MallocMessageBuilder message;
+  const auto schema = structs_.at(command.at("type"));
+  fromJson(command.at("value"), message.initRoot<capnp::DynamicStruct>(schema), nullptr);
+  const auto words = capnp::messageToFlatArray(message);
+  return {{"bytes", toHex(words.asBytes().begin(), words.asBytes().size())}};
+}
+
+Json RpcCommands::decode(const Json& command) const {
+  const std::string bytes = fromHex(command.at("bytes").get<std::string>());
+  kj::ArrayInputStream stream(kj::arrayPtr(bytes.data(), bytes.size()).asBytes());
+  capnp::InputStreamMessageReader message(stream);
+  const auto schema = structs_.at(command.at("type"));
+  return {{"value", toJson(message.getRoot<capnp::DynamicStruct>(schema), nullptr)}};
 }
 
 }  // namespace trainfs::probe

@@ -43,6 +43,10 @@ class RpcCommands {
   //   -> {results or exception, pipelined: [{results or exception}]}
   // A capability in `params` is an object with the results that each of its methods returns.
   Json call(const Json& command);
+  // For the structs that calls carry as bytes, such as "bucket.Request".
+  // {type, value} -> {bytes}, and the reverse.
+  Json encode(const Json& command) const;
+  Json decode(const Json& command) const;
 
  private:
   struct Connection {
@@ -63,6 +67,7 @@ class RpcCommands {
   const kj::ReadableDirectory* importPath_;
   capnp::SchemaParser parser_;
   std::map<std::string, capnp::InterfaceSchema> interfaces_;
+  std::map<std::string, capnp::StructSchema> structs_;
   Json description_;
   std::vector<kj::Own<Connection>> connections_;
   std::vector<capnp::Capability::Client> handles_;

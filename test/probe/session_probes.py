@@ -325,7 +325,57 @@ def probes_across(mdt: int) -> list[Probe]:
     ]
 
 
-PROBES = [*read_probes(), *content_probes(), *attribute_probes(), *name_probes()]
+ORIGIN = {"bucket": "probed", "key": "secret", "etag": "1", "sizeBytes": CONTENT_BYTES}
+# Each request of buckets.capnp that needs the admin key. bucket_keys.py sends them about released files.
+ADMIN_BUCKET_REQUESTS = {
+    "status": None,
+    "link": {"bucket": "probed", "directory": 1},
+    "refreshed": {"bucket": "probed", "directory": 1},
+    "unlink": "probed",
+    "scan": {"bucket": "probed", "lists": "all"},
+    "forget": {"bucket": "probed"},
+    "importFiles": {"entries": [{"name": "imported", "origin": ORIGIN}], "mode": 0o666},
+    "remove": {"origin": ORIGIN},
+    "take": {"agent": "probe", "offers": [{"bucket": "probed", "room": 1}]},
+    "report": [{"task": 1, "state": "ended"}],
+    "beginFill": ORIGIN,
+    "commitFill": {"fill": 2, "origin": ORIGIN},
+    "commitRelease": ORIGIN,
+    "beginExport": {"bucket": "probed", "key": "secret"},
+    "checkExport": 1,
+    "commitExport": {"exportId": 1, "attempt": 1, "origin": ORIGIN},
+    "submit": {"kind": "refresh", "bucket": "probed"},
+}
+
+
+def bucket_probes() -> list[Probe]:
+    """No file has an origin here, and no agent runs."""
+
+    def submit(kind: str) -> Callable[[Target], dict]:
+        return lambda t: t.session.bucket_call(t.inode("copy"), submit={"kind": kind})
+
+    def administer(name: str, value: object) -> Callable[[Target], dict]:
+        return lambda t: t.session.bucket_call(
+            t.place.directory if name == "importFiles" else t.inode(), **{name: value}
+        )
+
+    # With root squash, `identity` counts too, which the rights of a place do not describe.
+    denied = (errno.EACCES,)
+    unfit = (errno.EINVAL, errno.ENOENT, errno.ESTALE, errno.ECANCELED)
+    return [
+        Probe("restore", May.READ, lambda t: t.ask("restore")),
+        Probe("bucket.state", May.READ, lambda t: t.session.bucket_call(t.inode(), state=None), tolerated=denied),
+        Probe("bucket.submit", May.READ, submit("restore"), "restore", tolerated=denied),
+        Probe("bucket.submit", May.WRITE, submit("release"), "release", tolerated=(errno.ENODATA,)),
+        Probe("bucket.submit", May.WRITE, submit("export"), "export", tolerated=(errno.EINPROGRESS, errno.ENXIO)),
+        *(
+            Probe(f"bucket.{name}", May.ADMINISTER, administer(name, value), tolerated=unfit)
+            for name, value in ADMIN_BUCKET_REQUESTS.items()
+        ),
+    ]
+
+
+PROBES = [*read_probes(), *bucket_probes(), *content_probes(), *attribute_probes(), *name_probes()]
 # These name no inode. Every session may call them; `end` is called when a probe's client closes.
 UNRESTRICTED = {"statfs": {}, "renew": {}, "map": {}, "useChains": {}, "reportActivity": {}}
 ELSEWHERE = {"revokeWriteGrants", "bufferWrites"}  # kept_grants.py
@@ -333,5 +383,5 @@ ELSEWHERE = {"revokeWriteGrants", "bufferWrites"}  # kept_grants.py
 
 def covered() -> set[str]:
     """snapshot_with_keys.sh tests `cloneFile`, and snapshot_stays_whole.sh the steps that change a tree."""
-    others = {*UNRESTRICTED, *ELSEWHERE, "end", "execute", "executeBatch", "cloneFile"}
+    others = {*UNRESTRICTED, *ELSEWHERE, "end", "execute", "executeBatch", "cloneFile", "bucketCall"}
     return {probe.covers for probe in PROBES} | others

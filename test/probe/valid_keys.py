@@ -39,6 +39,9 @@ class KeyProbes:
     def forbidden(self, place: Place) -> None:
         allowed = rights(self.key, place.kind)
         for probe in (probe for probe in PROBES if probe.needs not in allowed):
+            # The refusal of these does not depend on the place.
+            if probe.needs == May.ADMINISTER and place not in self.own:
+                continue
             error, what = self.attempt(probe, place)
             self.run.verdict.require(error in REFUSALS or (probe.quiet and error == 0), f"{what}, not a refusal")
             if self.key == "directory":

@@ -13,6 +13,7 @@ test('mds',
     'unnamed_test.cc', 'xattr_test.cc', 'chain_supervisor_test.cc', 'move_test.cc', 'clock_steps_test.cc',
     'trees/seal_test.cc', 'trees/tree_model_test.cc', 'trees/tree_rights_test.cc', 'trees/unlogged_trees_test.cc',
     'origins/origin_check_test.cc', 'origins/origin_model_test.cc', 'origins/origins_test.cc', 'origins/released_files_test.cc',
+    'origins/prefetch_plan_test.cc', 'origins/task_queue_test.cc',
     'tiered_table_test.cc', 'paged_scan_test.cc', 'totals_test.cc', 'reference_model.cc',
     dependencies: [mem_store_dep, catch2], override_options: busy_test_options),
   suite: ['unit', 'memory'], timeout: 300)
