@@ -262,7 +262,7 @@ PackTotals packDataset(PackJob job, Workers& workers) {
   for (const SourceFile& file : tree.files) totals.sourceBytes += file.sizeBytes;
   announceWarnings(job, findWarnings(tree, job.options), workers, totals);
   if (tree.files.empty()) throw Failure(ENOENT, job.source + ": it has no files");
-  if (!isFinished) announceDownload(tree.files, workers);
+  if (!isFinished) announceDownload(job.source, tree.files, workers);
   (job.options.takesRows == true ? packRows : packFiles)(job, tree, isFinished, workers, totals);
   unlink((job.target + "/" + kUnfinishedName).c_str());
   return totals;

@@ -15,58 +15,55 @@ namespace {
 constexpr uint64_t kRestoreAheadFileBytesMax = 64 << 20;
 constexpr size_t kRestoreAheadFiles = 128;
 
-void announceReleased(uint64_t files, uint64_t bytes, const Workers& workers) {
-  if (files == 0) return;
-  workers.warn(fmt::format("{} of {} released {} will be downloaded from the bucket",
-                           formatBytes(bytes), files, files == 1 ? "file" : "files"));
+std::string releasedPathOf(const std::string& directory, const SourceFile& file) {
+  return directory.empty() ? file.path() : directory + "/" + file.path();
 }
 
 }  // namespace
 
-void announceDownload(const std::vector<SourceFile>& files, const Workers& workers) {
+void announceDownload(const std::string& directory, const std::vector<SourceFile>& files,
+                      const Workers& workers) {
+  const SourceFile* smallest = nullptr;
   uint64_t count = 0, bytes = 0;
   for (const SourceFile& file : files) {
     if (!file.isReleased) continue;
+    if (smallest == nullptr || file.sizeBytes < smallest->sizeBytes) smallest = &file;
     ++count;
     bytes += file.sizeBytes;
   }
-  announceReleased(count, bytes, workers);
+  if (smallest == nullptr) return;
+  workers.warn(fmt::format("{} of {} released {} will be downloaded from the bucket",
+                           formatBytes(bytes), count, count == 1 ? "file" : "files"));
+  const std::string path = releasedPathOf(directory, *smallest);
+  if (const Failure error = requestRestore(path))
+    throw Failure(error.code, path + ": " + error.message);
 }
 
 void announceDownload(const std::string& directory, const std::vector<ListedShard>& shards,
                       bool readsTars, Workers& workers) {
-  std::atomic<uint64_t> count{0}, bytes{0};
-  const auto add = [&](const std::string& name) {
-    const std::string path = directory + "/" + name;
+  std::vector<SourceFile> files;
+  for (const ListedShard& shard : shards) {
+    files.push_back({shard.index});
+    if (!readsTars) continue;
+    for (const std::string& tar : shard.tars) files.push_back({tar});
+  }
+  workers.run("looking for released files", files.size(), 0, [&](size_t number) {
+    const std::string path = releasedPathOf(directory, files[number]);
     struct stat status{};
-    if (!isReleasedFile(path) || stat(path.c_str(), &status) != 0) return;
-    ++count;
-    bytes += status.st_size;
-  };
-  workers.run("looking for released files", shards.size(), 0, [&](size_t number) {
-    add(shards[number].index);
-    if (readsTars) std::ranges::for_each(shards[number].tars, add);
+    files[number].isReleased = isReleasedFile(path) && stat(path.c_str(), &status) == 0;
+    files[number].sizeBytes = status.st_size;
   });
-  announceReleased(count, bytes, workers);
+  announceDownload(directory, files, workers);
 }
 
 void RestoreAhead::reach(size_t position) {
   const size_t end = std::min(position + kRestoreAheadFiles, count_);
   for (size_t next = next_; next < end; next = next_) {
     if (!next_.compare_exchange_strong(next, next + 1)) continue;
-    if (const SourceFile* file = fileAt_(next);
-        file != nullptr && file->sizeBytes <= kRestoreAheadFileBytesMax)
-      request(*file);
+    const SourceFile* file = fileAt_(next);
+    if (file != nullptr && file->isReleased && file->sizeBytes <= kRestoreAheadFileBytesMax)
+      requestRestore(releasedPathOf(directory_, *file));
   }
-  // Without an agent, the read would wait without a word.
-  if (const SourceFile* file = fileAt_(position)) request(*file);
-}
-
-void RestoreAhead::request(const SourceFile& file) const {
-  if (!file.isReleased || file.label >= 0) return;
-  const std::string path = directory_.empty() ? file.path() : directory_ + "/" + file.path();
-  if (const Failure error = requestRestore(path))
-    throw Failure(error.code, path + ": " + error.message);
 }
 
 }  // namespace trainfs::tfs::pack

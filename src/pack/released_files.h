@@ -14,8 +14,11 @@
 
 namespace trainfs::tfs::pack {
 
-// Says how much reading the released ones among these files downloads. Only while no task runs.
-void announceDownload(const std::vector<SourceFile>& files, const Workers& workers);
+// Says how much reading the released ones among these files downloads. It throws Failure if no
+// agent has their bucket, because the reads would wait without a word. Call it only while no task
+// runs. The paths of the files start at `directory`, unless that is empty.
+void announceDownload(const std::string& directory, const std::vector<SourceFile>& files,
+                      const Workers& workers);
 // The same for the files of a packed dataset.
 void announceDownload(const std::string& directory, const std::vector<ListedShard>& shards,
                       bool readsTars, Workers& workers);
@@ -26,16 +29,13 @@ class RestoreAhead {
   // Null for a position without a file.
   using FileAt = std::function<const SourceFile*(size_t position)>;
 
-  // The paths of the files start at `directory`, unless that is empty.
   RestoreAhead(std::string directory, size_t count, FileAt fileAt)
       : directory_(std::move(directory)), count_(count), fileAt_(std::move(fileAt)) {}
 
-  // Call it before reading that file. It throws Failure if no agent has the file's bucket.
+  // Call it before reading that file.
   void reach(size_t position);
 
  private:
-  void request(const SourceFile& file) const;
-
   const std::string directory_;
   const size_t count_;
   const FileAt fileAt_;

@@ -18,7 +18,7 @@ class SourceComparison {
         files_(source_.empty() ? std::vector<SourceFile>()
                                : scanSource(source_, job.target, workers).files),
         isPacked_(files_.size()) {
-    announceDownload(files_, workers);
+    announceDownload(source_, files_, workers);
   }
 
   // Null if the source has no such file.

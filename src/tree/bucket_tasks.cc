@@ -20,6 +20,7 @@ constexpr std::chrono::milliseconds kBucketTaskWait{200}, kBucketRetryPause{50};
 // A writer's close reaches the MDS a moment after it has returned.
 constexpr std::chrono::seconds kBucketBusyTimeout{1};
 constexpr std::chrono::seconds kBucketWarningInterval{30};
+constexpr std::chrono::seconds kAgentRestartTimeout{30};
 
 BucketReply submitBucketTask(const BucketChannel& channel, TaskKind kind, uint64_t task,
                              std::chrono::milliseconds wait) {
@@ -36,22 +37,29 @@ BucketReply askBucketState(const BucketChannel& channel) {
 }
 
 Failure bucketTaskFailure(const BucketReply& reply) {
-  if (reply.error() != ENXIO) return {reply.error(), reply.errorText()};
-  const bool hasText = reply.get().getMessage().size() != 0;
-  return {ENXIO,
-          (hasText ? reply.errorText() : "no agent has its bucket") + "; " + kBucketAgentAdvice};
+  return {reply.error(), reply.errorText()};
+}
+
+// Empty unless the bucket has the file's data.
+std::string cleanObjectOf(rpc::bucket::File::Reader file) {
+  const auto origin = file.getOrigin();
+  if (file.getDirty() || origin.getEtag().size() == 0) return {};
+  std::string text;
+  for (const auto part :
+       {origin.getBucket(), origin.getKey(), origin.getVersion(), origin.getEtag()})
+    text.append(part.cStr(), part.size() + 1);
+  return text;
 }
 
 // Other clients and the agents can undo a task before its caller hears of its end.
-Failure checkBucketTask(const BucketChannel& channel, TaskKind kind) {
-  const BucketReply state = askBucketState(channel);
+Failure checkBucketTask(const BucketReply& state, TaskKind kind) {
   if (state.error() != 0) return bucketTaskFailure(state);
   const auto file = state.get().getFile();
   if (kind == TaskKind::RESTORE && file.getReleased())
     return {EAGAIN, "it was restored, but has been released again; see 'tfs df'"};
   if (kind == TaskKind::RELEASE && !file.getReleased() && file.getSizeBytes() != 0)
     return {EBUSY, "it was released, but another program has read or written it since"};
-  if (kind == TaskKind::EXPORT && (file.getDirty() || file.getOrigin().getEtag().size() == 0))
+  if (kind == TaskKind::EXPORT && cleanObjectOf(file).empty())
     return {EBUSY, "it has changed during the export; run the command again"};
   return {};
 }
@@ -63,7 +71,11 @@ BucketReply callBucket(int file, const FillBucketRequest& fill) {
   client::BucketCall call;
   if (request.size() > call.message.size()) return BucketReply(E2BIG);
   call.messageBytes = request.copy(call.message.data(), request.size());
-  if (TEMP_FAILURE_RETRY(ioctl(file, client::kBucketCall, &call)) != 0) return BucketReply(errno);
+  while (ioctl(file, client::kBucketCall, &call) != 0) {
+    // ENOBUFS: too many calls of this mount wait for buckets.
+    if (errno != EINTR && errno != ENOBUFS) return BucketReply(errno);
+    std::this_thread::sleep_for(kBucketRetryPause);
+  }
   const size_t bytes = std::min<size_t>(call.messageBytes, call.message.size());
   return BucketReply(static_cast<int>(call.error), {call.message.data(), bytes});
 }
@@ -90,25 +102,12 @@ Failure requestRestore(const std::string& path) {
   return reply.error() == ENXIO ? bucketTaskFailure(reply) : Failure();
 }
 
-Failure awaitRestore(int file, const std::function<bool()>& isCancelled) {
-  const BucketChannel channel = [file](const auto& fill) { return callBucket(file, fill); };
-  for (uint64_t task = 0; !isCancelled();) {
-    const auto reply = submitBucketTask(channel, TaskKind::RESTORE, task, std::chrono::seconds(1));
-    task = reply.get().getTask();
-    if (reply.error() == 0) return {};
-    if (reply.error() == EAGAIN)
-      std::this_thread::sleep_for(kBucketTaskWait);
-    else if (reply.error() != EINPROGRESS)
-      return bucketTaskFailure(reply);
-  }
-  return {ECANCELED, std::strerror(ECANCELED)};
-}
-
 struct BucketTasks::Task {
   Outcome outcome;
   BucketChannel channel;
   uint64_t id = 0, doneBytes = 0;
   Clock::time_point busySince = {};
+  std::optional<std::string> objectBefore = {};  // of an export
 };
 
 BucketTasks::BucketTasks(Options options)
@@ -175,31 +174,46 @@ void BucketTasks::step(const std::shared_ptr<Task>& task) {
 
 // True once the task has its outcome.
 bool BucketTasks::advance(Task& task) {
+  if (options_.kind == TaskKind::EXPORT && options_.waits && !task.objectBefore)
+    task.objectBefore = cleanObjectOf(askBucketState(task.channel).get().getFile());
   const auto wait = task.id == 0 ? std::chrono::milliseconds() : kBucketTaskWait;
   const BucketReply reply = submitBucketTask(task.channel, options_.kind, task.id, wait);
   task.id = reply.get().getTask();
   task.outcome.wasNeeded |= task.id != 0;
   switch (reply.error()) {
     case 0:
-      if (task.outcome.wasNeeded) task.outcome.error = checkBucketTask(task.channel, options_.kind);
+      if (task.outcome.wasNeeded) check(task);
       return true;
+    case ENXIO:
+      if (Clock::now() >= agentsExpectedUntil_.load()) break;
+      noteWaiting(reply.errorText());
+      return false;
     case EINPROGRESS: {
+      agentsExpectedUntil_ = Clock::now() + kAgentRestartTimeout;
       const uint64_t bytes = std::min(reply.get().getProgress().getBytes(), task.outcome.sizeBytes);
       partialBytes_ += bytes - std::exchange(task.doneBytes, bytes);
       noteWaiting(reply.get().getMessage().cStr());
       return !options_.waits;
     }
     case EAGAIN:
-      task.id = 0;
+      if (task.id != 0) break;  // the outcome of a task
       std::this_thread::sleep_for(kBucketRetryPause);
       noteWaiting("the queue of the MDS is full");
       return false;
     case EBUSY:
       return concludeBusy(task, reply);
     default:
-      task.outcome.error = bucketTaskFailure(reply);
-      return true;
+      break;
   }
+  task.outcome.error = bucketTaskFailure(reply);
+  return true;
+}
+
+void BucketTasks::check(Task& task) const {
+  const BucketReply state = askBucketState(task.channel);
+  task.outcome.error = checkBucketTask(state, options_.kind);
+  // Only the agent knows whether a clean file is still at its key, so each export gets a task.
+  if (task.objectBefore == cleanObjectOf(state.get().getFile())) task.outcome.wasNeeded = false;
 }
 
 bool BucketTasks::concludeBusy(Task& task, const BucketReply& reply) {

@@ -30,8 +30,6 @@ bool isReleasedFile(const std::string& path);
 // Queues a restore without waiting for it. The only failure is ENXIO, for a bucket without an
 // agent: a read reports all others.
 Failure requestRestore(const std::string& path);
-// Waits for the restore of a file that is open for reading.
-Failure awaitRestore(int file, const std::function<bool()>& isCancelled);
 
 // Keeps a limited number of tasks of one kind queued, and checks their outcomes. It belongs to one
 // thread, which also runs the callbacks.
@@ -71,6 +69,7 @@ class BucketTasks {
   void waitUntilFewerThan(size_t limit);
   void step(const std::shared_ptr<Task>& task);
   bool advance(Task& task);
+  void check(Task& task) const;
   bool concludeBusy(Task& task, const BucketReply& reply);
   void noteWaiting(const std::string& reason);
 
@@ -81,6 +80,8 @@ class BucketTasks {
   Clock::time_point nextWarning_, nextIdle_;
   std::atomic<bool> stopped_{false};
   std::atomic<uint64_t> partialBytes_{0};
+  // Once an agent has been there, its absence may be a restart.
+  std::atomic<Clock::time_point> agentsExpectedUntil_{Clock::time_point()};
   Mutex mutex_;
   std::condition_variable changed_;
   std::vector<Outcome> ended_ GUARDED_BY(mutex_);

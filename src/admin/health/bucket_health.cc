@@ -14,6 +14,7 @@
 namespace trainfs::tfs {
 namespace {
 
+constexpr const char* kBucketsCheck = "buckets";
 constexpr uint32_t kLongRestoreWaitSeconds = 300;
 constexpr int64_t kRecentBucketFailureSeconds = 900;
 
@@ -115,8 +116,9 @@ std::vector<HealthFinding> diagnoseBuckets(const Mount& mount, const BucketSurve
 }
 
 CheckResult checkBuckets(const Mount& mount, const ClusterSurvey& survey) {
-  if (survey.status.featureLevel < kLevelBuckets || !whyNoAdminCheck(mount, survey).empty())
-    return {};
+  if (survey.status.featureLevel < kLevelBuckets) return {};
+  if (auto obstacle = whyNoAdminCheck(mount, survey); !obstacle.empty())
+    return {{}, {{kBucketsCheck, std::move(obstacle)}}};
   BucketSurvey buckets;
   CheckResult result;
   for (const MdtSurvey& mdt : survey.mdts) {
@@ -125,7 +127,7 @@ CheckResult checkBuckets(const Mount& mount, const ClusterSurvey& survey) {
     Mount source = mount.withServers({leader->address});
     source.mdt = mdt.index;
     if (const Failure error = surveyBuckets(source, buckets); error && result.unchecked.empty())
-      result.unchecked.push_back({"buckets", error.message});
+      result.unchecked.push_back({kBucketsCheck, error.message});
   }
   result.findings = diagnoseBuckets(mount, buckets, std::time(nullptr));
   result.hasFailed = !result.unchecked.empty();

@@ -267,7 +267,7 @@ void indexCorpusFiles(const IndexJob& job, std::vector<CorpusFile>& files, Worke
     unread[number] = {
         .name = file.path, .sizeBytes = file.sizeBytes, .isReleased = isReleasedFile(file.path)};
   });
-  announceDownload(unread, workers);
+  announceDownload("", unread, workers);
   RestoreAhead restores("", files.size(), [&](size_t number) { return &unread[number]; });
   workers.run("indexing files", files.size(), totalBytes, [&](size_t number) {
     if (unread[number].name.empty()) return;

@@ -37,7 +37,7 @@ uint64_t sourceDigest(const PackJob& job, const SourceFile& listed) {
 
 void compareWithSource(PackJob job, Workers& workers) {
   std::vector<SourceFile> files = listSource(job, workers).files;
-  announceDownload(files, workers);
+  announceDownload(job.source, files, workers);
   applyNaming(files, job.options, job.plan);
   const auto shards = readManifest(job.target).all();
   std::vector<std::atomic<uint64_t>> digests(files.size());

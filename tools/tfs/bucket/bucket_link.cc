@@ -36,26 +36,21 @@ BucketReply runLinkTask(BucketAdmin& admin, rpc::bucket::TaskKind kind, const st
   const bool isProbe = kind == rpc::bucket::TaskKind::PROBE;
   const auto deadline = std::chrono::steady_clock::now() + kBucketProbeTimeout;
   std::string reason;
-  bool hasJoined = false;
   uint64_t task = 0;
-  for (bool isFirst = true;; isFirst = false) {
+  for (;;) {
     BucketReply reply = admin.send(kRootInode, [&](rpc::bucket::Request::Builder request) {
       auto submit = request.initSubmit();
       submit.setKind(kind);
       submit.setBucket(name);
       submit.setTask(task);
-      submit.setWaitMilliseconds(isFirst ? 0 : kLinkTaskWait.count());
+      submit.setWaitMilliseconds(kLinkTaskWait.count());
     });
     const int error = reply.error();
     const auto progress = reply.get().getProgress();
-    task = error == EINPROGRESS ? reply.get().getTask() : 0;
-    // A listing that began before this command may have missed the newest objects.
-    if (isFirst) hasJoined = error == EINPROGRESS && progress.getObjects() != 0;
-    if (error == 0 && std::exchange(hasJoined, false)) continue;
-    if (error == EAGAIN) {
+    task = reply.get().getTask();
+    if (error == EAGAIN && task == 0) {
       std::this_thread::sleep_for(kLinkTaskWait);
     } else if (error == ENXIO) {
-      std::this_thread::sleep_for(kLinkTaskWait);
       admin.requireAgent(name);
     } else if (error != EINPROGRESS) {
       printTaskNotes(progress);

@@ -17,6 +17,9 @@
 namespace trainfs::tfs {
 namespace {
 
+// From this fill on, agents with the default configuration release files.
+constexpr uint64_t kUsualWatermarkPercent = 85;
+
 // Thrown to leave a walk.
 struct TransferStopped {};
 
@@ -26,8 +29,16 @@ bool needsBucketTask(rpc::bucket::TaskKind kind, const Result<Layout>& layout) {
   return !layout || layout->released == (kind == rpc::bucket::TaskKind::RESTORE);
 }
 
-// Adds up the work, and refuses a load that would only push out what it has loaded.
-void planTransfer(rpc::bucket::TaskKind kind, const FileSet& set, const BucketOptions& options,
+// Whether agents may release files because of the load.
+bool crossesWatermark(const ClusterStatus& status, const SpaceNeed& need) {
+  uint64_t totalBytes = 0;
+  for (const TargetStatus& ost : status.osts) totalBytes += ost.totalBytes;
+  return need.spareBytes() < totalBytes / 100 * (100 - kUsualWatermarkPercent);
+}
+
+// Adds up the work, and refuses a load that would only push out what it has loaded. True: space is
+// short nevertheless.
+bool planTransfer(rpc::bucket::TaskKind kind, const FileSet& set, const BucketOptions& options,
                   BucketTransfer& transfer) {
   if (set.status().featureLevel < kLevelBuckets)
     throw Failure(EOPNOTSUPP, BucketReply(EOPNOTSUPP).errorText());
@@ -43,6 +54,17 @@ void planTransfer(rpc::bucket::TaskKind kind, const FileSet& set, const BucketOp
   set.walk(survey, nullptr);
   if (const auto shortage = need.shortage(); !shortage.empty() && !options.forces)
     throw loadDoesNotFit(shortage);
+  return crossesWatermark(set.status(), need);
+}
+
+void checkStillLoaded(const FileSet& set, Failures& failures) {
+  uint64_t released = 0;
+  set.walk([&](const FoundFile& file) { released += isReleasedFile(file.reachable) ? 1 : 0; },
+           nullptr);
+  if (released != 0)
+    failures.add(set.paths().size() == 1 ? set.paths().front() : set.mount().point, ENOSPC,
+                 "it does not fit: the agents have released " + countedBucketFiles(released) +
+                     " again; see 'tfs df'");
 }
 
 }  // namespace
@@ -85,7 +107,8 @@ void BucketTransfer::finish() {
 void BucketTransfer::take(const BucketTasks::Outcome& outcome) {
   ++endedFiles_;
   endedBytes_ += outcome.sizeBytes;
-  if (outcome.error.code == ENODATA && kind_ == rpc::bucket::TaskKind::RELEASE) {
+  if (outcome.error.code == ENODATA && !outcome.wasNeeded &&
+      kind_ == rpc::bucket::TaskKind::RELEASE) {
     ++localFiles_;
   } else if (outcome.error) {
     failures_.add(outcome.path, outcome.error.code, outcome.error.message);
@@ -141,7 +164,8 @@ int transferTrees(rpc::bucket::TaskKind kind, const BucketWords& paths,
   const auto sets = FileSet::of(paths, failures);
   if (sets.empty()) return failures.firstError();
   BucketTransfer transfer(kind, options, failures);
-  for (const FileSet& set : sets) planTransfer(kind, set, options, transfer);
+  bool isSpaceShort = false;
+  for (const FileSet& set : sets) isSpaceShort |= planTransfer(kind, set, options, transfer);
   const auto visit = [&](const FoundFile& found) {
     if (transfer.hasStopped()) throw TransferStopped();
     if (!needsBucketTask(kind, readLayout(found.reachable, found.isNamed))) return transfer.skip();
@@ -157,6 +181,8 @@ int transferTrees(rpc::bucket::TaskKind kind, const BucketWords& paths,
   } catch (const TransferStopped&) {
     hideProgress();
   }
+  if (isSpaceShort && failures.count() == 0)
+    for (const FileSet& set : sets) checkStillLoaded(set, failures);
   transfer.printSummary();
   return failures.firstError();
 }

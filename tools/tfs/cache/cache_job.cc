@@ -161,7 +161,7 @@ class MountJob {
       if (error != 0 && error != EBUSY) explain(path, error);
       return;
     }
-    if (within(status) != 0 && !restoreIfReleased(found, *file->descriptor)) return;
+    if (within(status) != 0 && !restoreIfReleased(found)) return;
     file->next = job_.startBytes;
     file->end = job_.startBytes + within(status);
     const uint64_t parts = (within(status) + kPartBytes - 1) / kPartBytes;
@@ -172,18 +172,16 @@ class MountJob {
     fetchParts(*file);
   }
 
-  // False: that has failed. The size of the cache limits the download, because the job stops there.
-  bool restoreIfReleased(const Visit& found, int file) {
+  // False: no agent can do that. The size of the cache limits the download, because the job stops
+  // there.
+  bool restoreIfReleased(const Visit& found) {
     if (!isReleasedFile(found.reachable())) return true;
     if (!hasMetReleased_.exchange(true)) {
       const std::lock_guard lock(mutex_);
       warning(job_.command, "released files are downloaded first; 'tfs bucket load' is faster");
     }
-    const Failure error = awaitRestore(file, [this] { return walk_.isCancelled(); });
-    if (error.code == ENXIO || error.code == ECANCELED)
-      stop(error.code, printable(found.path) + ": " + error.message);
-    else if (error)
-      fail(found.path, error.code, error.message);
+    const Failure error = requestRestore(found.reachable());
+    if (error) stop(error.code, printable(found.path) + ": " + error.message);
     return !error;
   }
 
