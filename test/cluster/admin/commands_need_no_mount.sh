@@ -99,6 +99,12 @@ declines "not recovered" recover report "$fs"
 declines "not recovered" recover discard "$fs"
 declines "/nonexistent\|metadata server" recover restore --policy /nonexistent mdt # it reads backups, and needs no server
 
+# ---- buckets; test/cluster/buckets/links_come_and_go.sh has an agent ----
+says "no bucket is linked" bucket status "$fs"
+declines "no agent has the bucket" bucket link "$fs/data" corpus
+declines "is not linked" bucket refresh corpus "$fs"
+says "is not linked" bucket unlink corpus "$fs"
+
 # ---- changelogs, of both MDTs ----
 for mdt in "$fs" "$fs-MDT0001"; do expect cl1 admin changelog_register -n "$mdt"; done
 admin project -p 7 "$fs/tree/far/7"

@@ -12,7 +12,8 @@ printf 'source = "%s"\n[destination.nas]\npath = "%s"\n' "$mnt" "$PWD/nas" >back
 
 # These work on this node alone, or on files. The mount then waits for the leader, as it does for any program.
 need_no_leader=(client features getname help mkdir setdirstripe getdirstripe migrate mirror locate path2fid fid2path
-  data_version pack unpack index warmup ladvise cache clone snapshot rm project heat_get bench)
+  data_version pack unpack index warmup ladvise cache clone snapshot rm project heat_get bench
+  hsm_state hsm_restore hsm_release hsm_archive)
 
 declare -A running
 begin() { # COMMAND ARGUMENT...
@@ -41,6 +42,7 @@ begin chain list "$source"
 begin scrub start "$source"
 begin rebalance --status "$source"
 begin tier clear "$source"
+begin bucket status "$source"
 begin health "$source"
 begin doctor --duration 2 "$source"
 begin check mgts "$mnt"
