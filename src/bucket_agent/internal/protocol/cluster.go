@@ -1,0 +1,50 @@
+package protocol
+
+import (
+	"io"
+	"syscall"
+)
+
+// Cluster is the file system. All methods are thread-safe, wait while a server is down, and
+// return errors that wrap a syscall.Errno.
+type Cluster interface {
+	Root() uint64
+	// Call also returns the reply with an error.
+	Call(inode uint64, request Request) (Reply, error)
+	Open(inode uint64, writable bool) (OpenFile, error)
+	Stat(inode uint64) (Stat, error)
+	Lookup(directory uint64, name string) (Stat, error)
+	// Mkdir returns the subdirectory, and creates it with the owners and mode of `like` if need be.
+	Mkdir(directory uint64, name string, like Stat) (uint64, error)
+	// Path returns one path of the inode below the directory `top`.
+	Path(inode, top uint64) (string, error)
+	Space() (Space, error)
+}
+
+type OpenFile interface {
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
+	Sync() error
+}
+
+type Stat struct {
+	Inode                  uint64
+	Mode, UID, GID, Copies uint32
+}
+
+func (s Stat) IsDirectory() bool { return s.Mode&syscall.S_IFMT == syscall.S_IFDIR }
+
+// Space is that of all OSTs. Each copy of a file counts.
+type Space struct{ TotalBytes, AvailableBytes int64 }
+
+// BytesAbove returns how much must be freed to bring the usage down to that percentage.
+func (s Space) BytesAbove(percent float64) int64 {
+	return s.TotalBytes - s.AvailableBytes - int64(float64(s.TotalBytes)*percent/100)
+}
+
+// MDT returns the inode number that stands for an MDT in Call.
+func MDT(index uint16) uint64 { return uint64(index) << 48 }
+
+// FetchStatus returns the reply of MDT0, which has the links and the list of MDTs.
+func FetchStatus(cluster Cluster) (Reply, error) { return cluster.Call(MDT(0), Request{Status: true}) }

@@ -1,0 +1,156 @@
+package store
+
+import (
+	"context"
+	"net/url"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"trainfs/bucket_agent/internal/limit"
+)
+
+const (
+	pageKeys     = 1000
+	pageAttempts = 3 // each with the SDK's retries
+)
+
+// Versioning is what the agent can use of a bucket's versioning.
+type Versioning struct {
+	HasIDs    bool   // It is enabled or suspended, so objects can have version IDs.
+	IsEnabled bool   // An overwrite keeps the old version.
+	Note      string // why the agent does without it
+}
+
+// Ping checks the endpoint, the credentials and the bucket with one small listing.
+func (b *Bucket) Ping(ctx context.Context, rank limit.Rank) error {
+	_, err := (&Listing{bucket: b, rank: rank}).objectsPage(ctx, 1)
+	if Is(err, Missing) {
+		return b.failure(Misconfigured, "", "%s has no such bucket, or is not an S3 server; check url and endpoint", b.Server())
+	}
+	return err
+}
+
+// tolerate turns the refusal of an optional request into an error that is no problem of the bucket.
+func (b *Bucket) tolerate(err error) error {
+	if err != nil && Is(b.classify("", err), Denied) {
+		return b.failure(Unsupported, "", "access is denied")
+	}
+	return err
+}
+
+func (b *Bucket) Versioning(ctx context.Context, rank limit.Rank) (Versioning, error) {
+	output, err := call(ctx, b, rank, "other", "", func(r *request) (*s3.GetBucketVersioningOutput, error) {
+		output, err := b.client.GetBucketVersioning(r.ctx, &s3.GetBucketVersioningInput{Bucket: &b.S3Bucket})
+		return output, b.tolerate(err)
+	})
+	if err == nil && output.Status != "" {
+		_, err = call(ctx, b, rank, "list", "", func(r *request) (*s3.ListObjectVersionsOutput, error) {
+			output, err := b.client.ListObjectVersions(r.ctx, &s3.ListObjectVersionsInput{Bucket: &b.S3Bucket, Prefix: &b.Prefix, MaxKeys: aws.Int32(1)})
+			return output, b.tolerate(err)
+		})
+	}
+	if Is(err, Unsupported) || Is(err, Other) || Is(err, Missing) {
+		return Versioning{Note: "the agent uses no version IDs, because the server refuses GetBucketVersioning or ListObjectVersions"}, nil
+	}
+	if err != nil {
+		return Versioning{}, err
+	}
+	return Versioning{HasIDs: output.Status != "", IsEnabled: output.Status == types.BucketVersioningStatusEnabled}, nil
+}
+
+// Listing returns the current objects below the prefix. It belongs to one goroutine.
+type Listing struct {
+	bucket       *Bucket
+	rank         limit.Rank
+	withVersions bool
+	next         position
+	IsComplete   bool
+}
+
+type position struct{ marker, version string }
+
+func (b *Bucket) List(rank limit.Rank, withVersions bool) *Listing {
+	return &Listing{bucket: b, rank: rank, withVersions: withVersions}
+}
+
+// NextPage can return no objects before the listing is complete.
+func (l *Listing) NextPage(ctx context.Context) (objects []Object, err error) {
+	err = persist(ctx, pageAttempts, func() (err error) {
+		if l.withVersions {
+			objects, err = l.versionsPage(ctx)
+		} else {
+			objects, err = l.objectsPage(ctx, pageKeys)
+		}
+		return err
+	})
+	return objects, err
+}
+
+func (l *Listing) objectsPage(ctx context.Context, count int32) ([]Object, error) {
+	b := l.bucket
+	page, err := call(ctx, b, l.rank, "list", "", func(r *request) (*s3.ListObjectsV2Output, error) {
+		return b.client.ListObjectsV2(r.ctx, &s3.ListObjectsV2Input{Bucket: &b.S3Bucket, Prefix: &b.Prefix, MaxKeys: &count,
+			EncodingType: types.EncodingTypeUrl, ContinuationToken: optional(l.next.marker)})
+	})
+	if err != nil {
+		return nil, err
+	}
+	objects := make([]Object, 0, len(page.Contents))
+	for _, each := range page.Contents {
+		objects = append(objects, Object{Key: decodedKey(each.Key, page.EncodingType), ETag: plainETag(each.ETag),
+			SizeBytes: aws.ToInt64(each.Size), Modified: aws.ToTime(each.LastModified)})
+	}
+	return objects, l.advance(objects, page.IsTruncated, position{marker: aws.ToString(page.NextContinuationToken)})
+}
+
+// A key whose latest version is a delete marker has no version with IsLatest.
+func (l *Listing) versionsPage(ctx context.Context) ([]Object, error) {
+	b := l.bucket
+	page, err := call(ctx, b, l.rank, "list", "", func(r *request) (*s3.ListObjectVersionsOutput, error) {
+		return b.client.ListObjectVersions(r.ctx, &s3.ListObjectVersionsInput{Bucket: &b.S3Bucket, Prefix: &b.Prefix,
+			MaxKeys: aws.Int32(pageKeys), EncodingType: types.EncodingTypeUrl,
+			KeyMarker: optional(l.next.marker), VersionIdMarker: optional(l.next.version)})
+	})
+	if err != nil {
+		return nil, err
+	}
+	objects := make([]Object, 0, len(page.Versions))
+	for _, each := range page.Versions {
+		if aws.ToBool(each.IsLatest) {
+			objects = append(objects, Object{Key: decodedKey(each.Key, page.EncodingType), Version: plainVersion(each.VersionId),
+				ETag: plainETag(each.ETag), SizeBytes: aws.ToInt64(each.Size), Modified: aws.ToTime(each.LastModified)})
+		}
+	}
+	return objects, l.advance(objects, page.IsTruncated,
+		position{decodedKey(page.NextKeyMarker, page.EncodingType), aws.ToString(page.NextVersionIdMarker)})
+}
+
+// advance also removes the prefix from the keys. An empty or foreign document must not pass for the last page.
+func (l *Listing) advance(objects []Object, isTruncated *bool, next position) error {
+	b := l.bucket
+	if isTruncated == nil || *isTruncated && (next.marker == "" || next == l.next) {
+		return b.failure(Other, "", "the response of %s is not a valid page of a listing; check endpoint", b.Server())
+	}
+	for i := range objects {
+		key, found := strings.CutPrefix(objects[i].Key, b.Prefix)
+		if !found {
+			return b.failure(Other, "", "the listing has the key %q, which lacks the prefix", key)
+		}
+		objects[i].Key = key
+	}
+	l.next, l.IsComplete = next, !*isTruncated
+	return nil
+}
+
+// A server that ignores the wish for encoded keys does not repeat it in its response.
+func decodedKey(key *string, encoding types.EncodingType) string {
+	if encoding == types.EncodingTypeUrl {
+		if decoded, err := url.QueryUnescape(aws.ToString(key)); err == nil {
+			return decoded
+		}
+	}
+	return aws.ToString(key)
+}

@@ -1,0 +1,201 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"io"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"trainfs/bucket_agent/internal/limit"
+	"trainfs/bucket_agent/internal/logs"
+	"trainfs/bucket_agent/internal/metrics"
+)
+
+const (
+	partBytesMin    = 16 << 20
+	partBytesMax    = 5 << 30
+	partsMax        = 10000
+	partWorkers     = 16
+	partAttempts    = 5
+	completeTimeout = 15 * time.Minute // S3 can take minutes to join the parts.
+	abortTimeout    = 8 * time.Second
+)
+
+// Upload describes a conditional write. The package has no other write, and no delete.
+type Upload struct {
+	Key       string
+	Data      io.ReaderAt
+	SizeBytes int64
+	Metadata  map[string]string
+	Replaces  string       // the ETag that the key must have; empty: the key must be free
+	Confirm   func() error // runs after all data was read, and before the object becomes visible
+	Sent      func(int64)  // counts bytes
+}
+
+func (u Upload) conditions() (ifMatch, ifNoneMatch *string) {
+	if u.Replaces == "" {
+		return nil, aws.String("*")
+	}
+	return quotedETag(u.Replaces), nil
+}
+
+// partBytes returns a whole number of MiB.
+func partBytes(sizeBytes int64) int64 {
+	const unit = 1 << 20
+	return max(partBytesMin, (sizeBytes+partsMax*unit-1)/(partsMax*unit)*unit)
+}
+
+// Upload fails with Changed if the condition does not hold, and with Unsupported if the server would ignore it.
+func (b *Bucket) Upload(ctx context.Context, rank limit.Rank, upload Upload) (Object, error) {
+	if partBytes(upload.SizeBytes) > partBytesMax {
+		return Object{}, b.failure(Other, upload.Key, "the file is larger than 10,000 parts of 5 GiB")
+	}
+	if err := b.CheckConditions(ctx, rank); err != nil {
+		return Object{}, err
+	}
+	if upload.SizeBytes <= partBytesMin {
+		return b.put(ctx, rank, upload)
+	}
+	if err := b.multiparts.run(func() error { return b.testConditions(ctx, rank, b.putParts) }); err != nil {
+		return Object{}, err
+	}
+	return b.putParts(ctx, rank, upload)
+}
+
+// body postpones the request's timeout whenever the transport takes more data.
+type body struct {
+	data    *bytes.Reader
+	request *request
+}
+
+func (b body) Read(buffer []byte) (int, error) {
+	b.request.timer.Reset(b.request.bucket.Timeout)
+	return b.data.Read(buffer)
+}
+func (b body) Seek(offset int64, whence int) (int64, error) { return b.data.Seek(offset, whence) }
+
+// withData calls `send` with a part of the data and its checksum. The buffer comes from no pool,
+// because the transport may still read it after a failed request.
+func (b *Bucket) withData(ctx context.Context, rank limit.Rank, upload Upload, offset, size int64, send func([]byte, *string) error) error {
+	release, err := b.memory.Acquire(ctx, rank, size)
+	if err != nil {
+		return err
+	}
+	defer release()
+	data := make([]byte, size)
+	if count, err := upload.Data.ReadAt(data, offset); count < len(data) {
+		return err
+	}
+	checksum := md5.Sum(data)
+	if err := send(data, aws.String(base64.StdEncoding.EncodeToString(checksum[:]))); err != nil {
+		return err
+	}
+	if upload.Sent != nil {
+		metrics.Uploaded.WithLabelValues(b.Name).Add(float64(size))
+		upload.Sent(size)
+	}
+	return nil
+}
+
+func (u Upload) confirm() error {
+	if u.Confirm == nil {
+		return nil
+	}
+	return u.Confirm()
+}
+
+func (b *Bucket) uploaded(upload Upload, version, etag *string) (Object, error) {
+	if plainETag(etag) == "" {
+		return Object{}, b.failure(Other, upload.Key, "the server returned no ETag for the new object")
+	}
+	return Object{Key: upload.Key, Version: plainVersion(version), ETag: plainETag(etag), SizeBytes: upload.SizeBytes}, nil
+}
+
+func (b *Bucket) put(ctx context.Context, rank limit.Rank, upload Upload) (Object, error) {
+	var output *s3.PutObjectOutput
+	err := b.withData(ctx, rank, upload, 0, upload.SizeBytes, func(data []byte, checksum *string) (err error) {
+		if err := upload.confirm(); err != nil {
+			return err
+		}
+		output, err = call(ctx, b, rank, "put", upload.Key, func(r *request) (*s3.PutObjectOutput, error) {
+			input := &s3.PutObjectInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata,
+				Body: body{bytes.NewReader(data), r}, ContentLength: &upload.SizeBytes, ContentMD5: checksum}
+			input.IfMatch, input.IfNoneMatch = upload.conditions()
+			return b.client.PutObject(r.ctx, input)
+		})
+		return err
+	})
+	if err != nil {
+		return Object{}, err
+	}
+	return b.uploaded(upload, output.VersionId, output.ETag)
+}
+
+func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (_ Object, err error) {
+	created, err := call(ctx, b, rank, "other", upload.Key, func(r *request) (*s3.CreateMultipartUploadOutput, error) {
+		return b.client.CreateMultipartUpload(r.ctx,
+			&s3.CreateMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata})
+	})
+	if err != nil {
+		return Object{}, err
+	}
+	defer func() {
+		if err != nil {
+			b.abort(upload.Key, created.UploadId)
+		}
+	}()
+	size := partBytes(upload.SizeBytes)
+	parts := make([]types.CompletedPart, (upload.SizeBytes+size-1)/size)
+	err = inParallel(ctx, int64(len(parts)), partWorkers, func(ctx context.Context, i int64) error {
+		parts[i].PartNumber = aws.Int32(int32(i + 1))
+		return b.withData(ctx, rank, upload, i*size, min(size, upload.SizeBytes-i*size), func(data []byte, checksum *string) error {
+			return persist(ctx, partAttempts, func() error { return b.putPart(ctx, rank, upload.Key, created.UploadId, &parts[i], data, checksum) })
+		})
+	})
+	if err == nil {
+		err = upload.confirm()
+	}
+	if err != nil {
+		return Object{}, err
+	}
+	output, err := call(ctx, b, rank, "other", upload.Key, func(r *request) (*s3.CompleteMultipartUploadOutput, error) {
+		r.timer.Reset(max(b.Timeout, completeTimeout))
+		input := &s3.CompleteMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), UploadId: created.UploadId,
+			MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}
+		input.IfMatch, input.IfNoneMatch = upload.conditions()
+		return b.client.CompleteMultipartUpload(r.ctx, input)
+	})
+	if err != nil {
+		return Object{}, err
+	}
+	return b.uploaded(upload, output.VersionId, output.ETag)
+}
+
+func (b *Bucket) putPart(ctx context.Context, rank limit.Rank, key string, id *string, part *types.CompletedPart, data []byte, checksum *string) error {
+	output, err := call(ctx, b, rank, "put", key, func(r *request) (*s3.UploadPartOutput, error) {
+		return b.client.UploadPart(r.ctx, &s3.UploadPartInput{Bucket: &b.S3Bucket, Key: b.fullKey(key), UploadId: id,
+			PartNumber: part.PartNumber, Body: body{bytes.NewReader(data), r}, ContentLength: aws.Int64(int64(len(data))), ContentMD5: checksum})
+	})
+	if err == nil {
+		part.ETag = output.ETag
+	}
+	return err
+}
+
+// abort also runs for a task that was cancelled, because abandoned parts cost money.
+func (b *Bucket) abort(key string, id *string) {
+	ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
+	defer cancel()
+	_, err := call(ctx, b, limit.Rank{Urgent: true}, "other", key, func(r *request) (*s3.AbortMultipartUploadOutput, error) {
+		return b.client.AbortMultipartUpload(r.ctx, &s3.AbortMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(key), UploadId: id})
+	})
+	if err != nil && !Is(err, Missing) {
+		logs.Warning("%s: cannot abort the upload %s, whose parts stay until a lifecycle rule removes them: %v", b.Describe(key), aws.ToString(id), err)
+	}
+}
