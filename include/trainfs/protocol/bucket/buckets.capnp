@@ -227,6 +227,7 @@ struct Offer {
   bucket @0 :Text;
   room @1 :UInt32;           # how many more tasks the agent can start
   problem @2 :Text;          # why the agent's last request to the bucket failed; empty: it succeeded
+  urgentRoom @3 :UInt32;     # beyond `room`, for blocked readers and for the kinds that are not for a file
 }
 
 struct Report {

@@ -56,7 +56,8 @@ kj::Promise<int> TaskService::take(std::shared_ptr<Session> session, Request::Ta
   TaskQueue::Offers offers;
   for (const auto offer : request.getOffers()) {
     if (!isBucketNameSized(text(offer.getBucket()))) co_return EINVAL;
-    offers[std::string(text(offer.getBucket()))] = {offer.getRoom(), agentText(offer.getProblem())};
+    offers[std::string(text(offer.getBucket()))] = {offer.getRoom(), agentText(offer.getProblem()),
+                                                    offer.getUrgentRoom()};
   }
   const uint64_t agent = session->id.value;
   if (attachments_.contains(agent) && attachments_[agent] != session->attachment) dropAgent(agent);

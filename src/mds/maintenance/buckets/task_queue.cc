@@ -142,11 +142,11 @@ void TaskQueue::endTake(AgentId id, kj::TimePoint now) {
     found->second.tookAt = now;
 }
 
-TaskQueue::Offer* TaskQueue::offerFor(Agent& agent, const std::string& bucket) {
+TaskQueue::Offer* TaskQueue::offerFor(Agent& agent, const std::string& bucket, bool isUrgent) {
   const auto room = [](const auto& each) { return each.second.room; };
   const auto found =
       bucket.empty() ? std::ranges::max_element(agent.offers, {}, room) : agent.offers.find(bucket);
-  return found != agent.offers.end() && found->second.room > 0 ? &found->second : nullptr;
+  return found != agent.offers.end() && found->second.hasRoom(isUrgent) ? &found->second : nullptr;
 }
 
 TaskQueue::Assignments TaskQueue::assign(kj::TimePoint now) {
@@ -163,16 +163,19 @@ void TaskQueue::assignLine(Bucket& bucket, Rank rank, Assignments& given, kj::Ti
     AgentId id;
     Agent* agent;
     Offer* offer;
-    bool isFull(size_t most) const { return offer->room == 0 || agent->unreceived.size() >= most; }
   };
   Line& line = bucket.ready[rank];
   if (line.empty()) return;
+  const bool isUrgent = rank < kCommands;
+  const auto isFull = [&](const Candidate& each) {
+    return !each.offer->hasRoom(isUrgent) || each.agent->unreceived.size() >= limits_.tasksPerTake;
+  };
   std::vector<Candidate> candidates;
   for (auto& [id, agent] : agents_)
-    if (Offer* offer = agent.isWaiting ? offerFor(agent, bucket.name) : nullptr)
+    if (Offer* offer = agent.isWaiting ? offerFor(agent, bucket.name, isUrgent) : nullptr)
       candidates.push_back({id, &agent, offer});
   while (!line.empty() && runs_.size() < limits_.running) {
-    std::erase_if(candidates, [&](const auto& each) { return each.isFull(limits_.tasksPerTake); });
+    std::erase_if(candidates, isFull);
     if (candidates.empty()) return;
     const auto task = line.begin();
     if (!task->details) task->details = std::make_unique<Details>();
@@ -189,7 +192,7 @@ void TaskQueue::assignLine(Bucket& bucket, Rank rank, Assignments& given, kj::Ti
     details.deadline = now + kLease;
     runs_.emplace(details.run, task);
     ++bucket.running;
-    --chosen.offer->room;
+    --(chosen.offer->room > 0 ? chosen.offer->room : chosen.offer->urgentRoom);
     chosen.agent->runs.insert(details.run);
     chosen.agent->unreceived.push_back(details.run);
     const InodeId file = isForFile(task->key.kind) ? InodeId{task->key.number} : kNoInode;

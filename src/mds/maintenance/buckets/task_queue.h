@@ -70,6 +70,9 @@ class TaskQueue {
   struct Offer {
     uint32_t room = 0;
     std::string problem;
+    uint32_t urgentRoom = 0;
+
+    bool hasRoom(bool isUrgent) const { return room > 0 || (isUrgent && urgentRoom > 0); }
   };
   using Offers = std::map<std::string, Offer>;  // by bucket
   struct Assignment {
@@ -209,7 +212,7 @@ class TaskQueue {
   static Line& lineOf(const Task& task);
   static kj::Duration retryDelay(uint8_t retries);
   static size_t bytesOf(const Outcome& outcome);
-  static Offer* offerFor(Agent& agent, const std::string& bucket);
+  static Offer* offerFor(Agent& agent, const std::string& bucket, bool isUrgent);
   static void move(Position task, State state, Urgency urgency, bool toFront = false);
 
   std::optional<Key> keyOf(const Subject& subject) const;
