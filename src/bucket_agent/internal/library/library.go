@@ -33,15 +33,6 @@ type Volume struct {
 	root   uint64
 }
 
-// explained is an errno with a better text.
-type explained struct {
-	errno   syscall.Errno
-	message string
-}
-
-func (e explained) Error() string { return e.message }
-func (e explained) Unwrap() error { return e.errno }
-
 func check[T C.int | C.int64_t](result T) error {
 	if result < 0 {
 		return syscall.Errno(-result)
@@ -66,7 +57,7 @@ func Connect(source, options string) (*Volume, error) {
 	C.trainfs_set_log_handler((*[0]byte)(C.libraryLogs), syslogWarning)
 	var handle *C.trainfs_volume
 	if result := C.trainfs_connect(text(source), text(options), &handle); result < 0 {
-		return nil, explained{syscall.Errno(-result), C.GoString(C.trainfs_last_error())}
+		return nil, protocol.Error{Errno: syscall.Errno(-result), Message: C.GoString(C.trainfs_last_error())}
 	}
 	C.trainfs_umask(handle, 0)
 	var root C.struct_trainfs_stat
@@ -96,7 +87,7 @@ func (v *Volume) Call(inode uint64, request protocol.Request) (reply protocol.Re
 		}
 	}
 	if result < 0 && reply.Message != "" {
-		return reply, explained{syscall.Errno(-result), reply.Message}
+		return reply, protocol.Error{Errno: syscall.Errno(-result), Message: reply.Message}
 	}
 	return reply, check(result)
 }

@@ -14,7 +14,7 @@ import (
 const prefix = "trainfs_bucket_agent_"
 
 var (
-	Connected = gauge("connected", "1 if the last request for tasks to MDT0000 succeeded.").WithLabelValues()
+	connected = gauge("connected", "1 if the last request for tasks to MDT0000 succeeded.").WithLabelValues()
 	Problem   = gauge("problem", "1 if the bucket was unreachable, throttled or refused the last request.", "bucket")
 	InFlight  = gauge("requests_in_flight", "Requests to the bucket that have not ended.", "bucket")
 	Running   = gauge("tasks_running", "Tasks that the agent has taken and not ended.", "bucket")
@@ -49,4 +49,12 @@ func Serve(address string) error {
 	server := &http.Server{Handler: routes, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10}
 	go server.Serve(listener)
 	return nil
+}
+
+func SetConnected(is bool) {
+	if is {
+		connected.Set(1)
+	} else {
+		connected.Set(0)
+	}
 }

@@ -48,3 +48,12 @@ func MDT(index uint16) uint64 { return uint64(index) << 48 }
 
 // FetchStatus returns the reply of MDT0, which has the links and the list of MDTs.
 func FetchStatus(cluster Cluster) (Reply, error) { return cluster.Call(MDT(0), Request{Status: true}) }
+
+// Error is an errno with a better text.
+type Error struct {
+	Errno   syscall.Errno
+	Message string
+}
+
+func (e Error) Error() string { return e.Message }
+func (e Error) Unwrap() error { return e.Errno }

@@ -49,6 +49,8 @@ const (
 	Reclaim TaskKind = "reclaim"
 )
 
+func (k TaskKind) IsForFile() bool { return k == Restore || k == Release || k == Export }
+
 type Urgency string
 
 const (
@@ -175,7 +177,10 @@ type CommitExport struct {
 
 type Status struct {
 	MDTs   []uint16
-	Agents []struct{ Offers []Offer }
+	Agents []struct {
+		Name   string
+		Offers []Offer
+	}
 }
 
 type Reply struct {

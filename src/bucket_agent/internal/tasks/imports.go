@@ -1,0 +1,167 @@
+package tasks
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+
+	"trainfs/bucket_agent/internal/protocol"
+	"trainfs/bucket_agent/internal/store"
+)
+
+const (
+	parallelImports = 8
+	importRoundsMax = 8 // An entry needs one to find its MDT, one to replace a file, and one for each race.
+)
+
+// isLocal says whether an error concerns only one name or directory, so that the refresh can go on.
+func isLocal(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return slices.Contains([]syscall.Errno{syscall.ENOENT, syscall.ESTALE, syscall.EPERM, syscall.EACCES, syscall.EROFS, syscall.EEXIST,
+		syscall.EINVAL, syscall.ENAMETOOLONG, syscall.EMLINK, syscall.EBUSY, syscall.EAGAIN}, errno)
+}
+
+func (f *refresh) importBatch(ctx context.Context, b batch) error {
+	if err := f.mayGoOn(ctx); err != nil {
+		return err
+	}
+	directory, err := b.directory()
+	if err == nil {
+		err = f.importEntries(ctx, directory, b.entries)
+	}
+	if !errors.Is(err, syscall.ENOTDIR) && !isLocal(err) {
+		return described(f.bucket, b.key, err)
+	}
+	if len(b.entries) == 0 {
+		b.entries = []entry{{Object: store.Object{Key: b.key}}}
+	}
+	for _, each := range b.entries {
+		if errors.Is(err, syscall.ENOTDIR) {
+			f.skip(each.Key, "a part of its path is a file or a symbolic link")
+		} else {
+			f.conflict(each.Key, "its directory cannot be created or changed: "+err.Error())
+		}
+	}
+	return nil
+}
+
+// pending is an entry that has no final outcome yet.
+type pending struct {
+	protocol.Import
+	mdt       int // -1: that of the directory
+	needsHead bool
+	isDropped bool
+}
+
+func (f *refresh) importEntries(ctx context.Context, directory uint64, entries []entry) error {
+	var open []*pending
+	for _, each := range entries {
+		// Some servers list some objects without an ETag.
+		open = append(open, &pending{mdt: -1, needsHead: each.ETag == "",
+			Import: protocol.Import{Name: each.path.Name, Origin: originOf(f.bucket, each.Object), MtimeSeconds: max(each.Modified.Unix(), 0)}})
+	}
+	for round := 0; len(open) > 0 && round < importRoundsMax; round++ {
+		group, headCtx := errgroup.WithContext(ctx)
+		group.SetLimit(parallelHeads)
+		for _, each := range open {
+			if each.needsHead {
+				group.Go(func() error { return f.lookAgain(headCtx, directory, each) })
+			}
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+		byMDT := map[int][]*pending{}
+		for _, each := range open {
+			if !each.isDropped {
+				byMDT[each.mdt] = append(byMDT[each.mdt], each)
+			}
+		}
+		open = nil
+		for mdt, some := range byMDT {
+			again, err := f.importAt(directory, mdt, some)
+			if err != nil {
+				return err
+			}
+			open = append(open, again...)
+		}
+	}
+	for _, each := range open {
+		f.conflict(each.Origin.Key, "the name keeps changing")
+	}
+	return nil
+}
+
+// lookAgain takes the object's current version. The listed one may be older than a file that was exported since.
+func (f *refresh) lookAgain(ctx context.Context, directory uint64, each *pending) error {
+	each.needsHead = false
+	object, err := f.bucket.Head(ctx, f.task.Rank, each.Origin.Key, "")
+	if store.Is(err, store.Denied) || err == nil && object.ETag == "" {
+		f.conflict(each.Origin.Key, "the agent may not read the object, or it has no ETag")
+	} else if err != nil && !store.Is(err, store.Missing) {
+		return err
+	}
+	each.isDropped = object.ETag == ""
+	each.Origin, each.MtimeSeconds = originOf(f.bucket, object), max(object.Modified.Unix(), 0)
+	if !f.versioning.HasIDs && object.Version != "" {
+		// The agent may not list versions, and so perhaps not read them. An exported file has one nevertheless.
+		if found, err := f.cluster.Lookup(directory, each.Name); err == nil {
+			state, _ := f.cluster.Call(found.Inode, protocol.Request{State: true})
+			each.isDropped = each.isDropped || state.File.Origin == each.Origin
+		}
+		each.Origin.Version = ""
+	}
+	return nil
+}
+
+// importAt returns the entries that need another round.
+func (f *refresh) importAt(directory uint64, mdt int, entries []*pending) (again []*pending, err error) {
+	request := protocol.ImportFiles{UID: f.top.UID, GID: f.top.GID, Mode: f.top.Mode & 0o666}
+	if mdt >= 0 {
+		request.MDT = new(uint16(mdt))
+	}
+	for _, each := range entries {
+		request.Entries = append(request.Entries, each.Import)
+	}
+	reply, err := f.cluster.Call(directory, protocol.Request{ImportFiles: &request})
+	if err != nil {
+		return nil, err
+	}
+	if len(reply.Outcomes) != len(entries) {
+		return nil, errors.New("malformed reply from the MDS")
+	}
+	for i, outcome := range reply.Outcomes {
+		each, errno := entries[i], syscall.Errno(outcome.Error)
+		switch {
+		case outcome.Kind == "unchanged":
+		case outcome.Kind == "created":
+			f.task.update(func(p *protocol.Progress) { p.Created++ })
+		case outcome.Kind == "replaced":
+			f.task.update(func(p *protocol.Progress) { p.Replaced++ })
+		case outcome.Kind == "conflict":
+			f.reportTaken(directory, each)
+		case outcome.Kind == "elsewhere":
+			each.mdt = int(outcome.MDT)
+			again = append(again, each)
+		case outcome.Kind == "differs" || errno == syscall.EAGAIN:
+			each.needsHead, each.MayReplace = true, true
+			again = append(again, each)
+		case isLocal(errno):
+			f.conflict(each.Origin.Key, "the file cannot be created: "+errno.Error())
+		default:
+			return nil, errno
+		}
+	}
+	return again, nil
+}
+
+func (f *refresh) reportTaken(directory uint64, each *pending) {
+	if found, err := f.cluster.Lookup(directory, each.Name); err == nil && found.IsDirectory() {
+		f.skip(each.Origin.Key, "a directory has that name")
+	} else {
+		f.conflict(each.Origin.Key, "the file has changed here, or did not come from this object; it stays")
+	}
+}
