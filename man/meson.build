@@ -70,6 +70,7 @@ man_pages = [
   'tfs-upgrade.1',
   'tfs-warmup.1',
   'trainfs-backup.5',
+  'trainfs-bucket-agent.8',
   'trainfs-gateway.8',
   'trainfs-manager.8',
   'trainfs-mds.8',
