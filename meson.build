@@ -106,7 +106,7 @@ subdir('systemd')
 cluster_programs = [trainfs_mds, trainfs_oss, trainfs_client, mkfs_trainfs, mount_trainfs, tfs, trainfs_manager]
 alias_target('cluster_programs', cluster_programs)
 # What is installed, without the tests.
-alias_target('programs', cluster_programs, libtrainfs, trainfs_gateway)
+alias_target('programs', cluster_programs, libtrainfs, trainfs_gateway, trainfs_bucket_agent)
 if get_option('tests')
   subdir('test')
 endif

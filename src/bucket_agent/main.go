@@ -65,8 +65,8 @@ func parseCommandLine() commandLine {
 	flags.SortFlags = false
 	flags.StringVar(&line.path, "config", "", "the TOML `FILE` with the buckets (required)")
 	for _, option := range [][2]string{
-		{"source", "the file system, as for mount: `HOST[,HOST...]:/FSNAME`"},
-		{"key", "`FILE` with an admin key (default: /etc/trainfs/FSNAME.admin.key or FSNAME.key)"},
+		{"source", "the file system, as a `SOURCE` of mount: HOST[,HOST...]:/FSNAME"},
+		{"key", "`FILE` with an admin key (default: /etc/trainfs/FSNAME.admin.key)"},
 		{"name", "`NAME` of this agent in the status (default: the host name)"},
 		{"metrics-listen", "serve Prometheus metrics over HTTP on `HOST:PORT` (default: off)"},
 		{"log-file", "append the log to `FILE` instead of standard error"},
@@ -81,7 +81,7 @@ func parseCommandLine() commandLine {
 	case err != nil:
 		exit(exitUsage, fmt.Errorf("%w; see --help", err))
 	case *help:
-		fmt.Printf(usage, flags.FlagUsagesWrapped(100))
+		fmt.Printf(usage, strings.ReplaceAll(flags.FlagUsages(), "[=true|false]", strings.Repeat(" ", 13)))
 		os.Exit(0)
 	case *version:
 		fmt.Printf("%s (trainfs) %s (commit %s)\n", program, library.Version(), commit)
@@ -106,9 +106,7 @@ func main() {
 		exit(exitUsage, fmt.Errorf("%s: %w", line.path, err))
 	}
 	if line.onlyCheck {
-		for _, bucket := range settings.Buckets {
-			fmt.Printf("%s: %s\n", bucket.Name, logs.Printable(bucket.URL()))
-		}
+		fmt.Printf("%s is valid\n", line.path)
 		return
 	}
 	if settings.Source == "" {

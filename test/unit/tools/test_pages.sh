@@ -43,6 +43,7 @@ options trainfs-oss.8 src/oss/trainfs-oss
 options trainfs-client.8 src/fuse_client/trainfs-client
 options trainfs-manager.8 src/manager/trainfs-manager
 options trainfs-gateway.8 src/gateway/trainfs-gateway
+[ ! -e "$build/src/bucket_agent/trainfs-bucket-agent" ] || options trainfs-bucket-agent.8 src/bucket_agent/trainfs-bucket-agent
 options mkfs.trainfs.8 tools/mkfs.trainfs
 minicluster=$(realpath --relative-to="$build" "$here/../tools/minicluster")
 for verb in up status export; do options trainfs-minicluster.1 "$minicluster" $verb; done
