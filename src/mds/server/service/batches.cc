@@ -80,7 +80,7 @@ Status Operations::admitHold(const Session& session, const HoldRequest& request)
 std::vector<Layout> Operations::placeAhead(const Session& session, const HoldRequest& request) {
   auto inherited =
       inheritedLayout(*parts_.store.snapshot(), request.directory, parts_.mdts.rootLayout());
-  parts_.tiers.place(inherited, request.directory, {});
+  parts_.tiers.place(inherited, request.directory, std::string_view());
   const size_t wanted = std::min(request.numbers, kNumbersPerGrantMax);
   std::vector<Layout> layouts;
   for (size_t stripes = 0; layouts.size() < wanted && stripes < kStripesPerGrantMax;) {
