@@ -16,6 +16,8 @@ export WORK=${WORK:-$(mktemp -d -p /var/tmp)} ROOT
 . "$ROOT/test/lib/harness/replication.sh"
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
+# shellcheck source=test/lib/buckets/buckets.sh
+. "$ROOT/test/lib/buckets/buckets.sh"
 sample=$ROOT/test/samples/${1:?NAME}.tar.gz ending=${2:?clean or crashed} upgraded=${3:-}
 [ ! -e "$sample" ] || fail "$sample exists"
 in_own_network "$(realpath "$0")" "$@"
@@ -123,6 +125,34 @@ share() {
   "$tfs" snapshot create "$mnt/tree/second" kept
 }
 
+# Leaves a link, and in it a file in each state and a snapshot. The bucket is not part of the sample.
+link_bucket() {
+  local name linked=$mnt/linked
+  for name in released restored dirty removed late; do put_object $name <(echo $name); done
+  put_object large <(text 200000)
+  put_object empty /dev/null
+  bucket_settings='export = true' start_agent
+  "$tfs" mkdir -i 0 "$linked"
+  "$tfs" setstripe -E 64K -L mdt -E -1 -c 2 -S 64K "$linked"
+  "$tfs" bucket link "$linked" corpus
+  "$tfs" hsm_restore "$linked"/{restored,dirty,large}
+  echo changed >>"$linked/dirty"
+  for name in exported exported_and_released; do echo $name >"$linked/$name"; done
+  "$tfs" bucket export "$linked"/exported{,_and_released}
+  "$tfs" hsm_release "$linked"/{exported_and_released,released}
+  "$tfs" snapshot create "$linked" kept
+  delete_object removed
+  put_object added <(echo added)
+}
+# In a crashed sample, these commands are in the log of MDT0.
+use_bucket() {
+  "$tfs" bucket refresh "$mnt/linked"
+  "$tfs" hsm_restore "$mnt/linked/late"
+  echo changed >>"$mnt/linked/late"
+  "$tfs" bucket export "$mnt/linked/late"
+  "$tfs" hsm_release "$mnt/linked/late"
+}
+
 # Leaves a resync cursor on both OSTs, and on OST 0 an owed mark with an epoch behind it. A crashed sample cannot use
 # them, because its OSTs get new verifiers.
 interrupt_resync() {
@@ -182,10 +212,13 @@ log_tree_steps() {
   cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
   until_true 60 provokes_checkpoint # The next one is then five seconds away.
   cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
+  use_bucket &
+  local using=$!
   "$tfs" mkdir -i 0 "$mnt/counted/remote/back/new"
   for name in deleted last; do "$tfs" snapshot create "$mnt/paged" $name; done
   "$tfs" snapshot delete "$mnt/paged" deleted
   until_true 60 totals_match counted '"directories": ?4\b'
+  wait $using
 }
 # Leaves a batch with each kind of change of write-behind in the log of MDT0. It takes the hold of `held`.
 log_queued_tree() {
@@ -209,7 +242,8 @@ provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
 
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m small "$cluster/ost0"
-trap 'minicluster down' EXIT
+trap 'minicluster down; [ -n "$upgraded" ] || stop_bucket_server' EXIT
+[ -n "$upgraded" ] || start_bucket_server versioned
 if [ -n "$upgraded" ]; then up_options=(--feature-level 0); else up_options=(--auth --write-behind --metrics); fi
 minicluster up --mdts 2 --osts 2 --mount "$mnt" -o async_dirops "${up_options[@]}" >/dev/null
 until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
@@ -223,6 +257,8 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 [ -n "$upgraded" ] || relocate
 [ -n "$upgraded" ] || issue_keys
 [ -n "$upgraded" ] || share
+[ -n "$upgraded" ] || link_bucket
+[ -n "$upgraded" ] || [ "$ending" = crashed ] || use_bucket
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
 [ -n "$upgraded" ] || until_true 60 totals_match tree '"settled": ?true'
@@ -255,12 +291,14 @@ if [ "$ending" = crashed ]; then
   [ -n "$upgraded" ] || has_same_checkpoint || fail "a checkpoint came before the crash; run this script again"
 fi
 minicluster down
+[ -n "$upgraded" ] || stop_bucket_server
 trap - EXIT
 
 python3 - "$cluster/minicluster.json" <<'PYTHON'
 import json, sys
 nodes = json.load(open(sys.argv[1]))["nodes"]
-json.dump({"nodes": {name: node for name, node in nodes.items() if node["kind"] != "client"}}, open(sys.argv[1], "w"))
+servers = {name: node for name, node in nodes.items() if node["kind"] not in ("client", "agent")}
+json.dump({"nodes": servers}, open(sys.argv[1], "w"))
 PYTHON
 # The log segments are mostly zeros.
 cp -a --sparse=always "$cluster" "$WORK/packed"

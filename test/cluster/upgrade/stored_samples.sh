@@ -71,6 +71,28 @@ continues_resync() {
   done
 }
 
+# There is no agent, so this must not read a released file.
+has_bucket_files() (
+  cd "$mnt/linked"
+  grep -q s3://bucket/ <("$tfs" bucket status --json "$mnt" || true) || fail "$name: the link is lost"
+  expect "added 13
+dirty 11
+empty 9
+exported 9
+exported_and_released 13
+large 9
+late 13
+released 13
+restored 9
+.snapshots/kept/removed 13" bucket_flags -- * .snapshots/kept/removed
+  expect $'restored\ndirty\nchanged\nexported' cat restored dirty exported
+  expect $'9\n13' stat -c %s released late
+  expect 195 awk 'END { print $1 }' large
+)
+bucket_flags() {
+  "$tfs" hsm_state --json "$@" | python3 -c 'import json, sys; [print(each["path"], each["flags"]) for each in map(json.loads, sys.stdin)]'
+}
+
 has_its_contents() {
   python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >found
   diff "$cluster/tree" found || fail "$name: the tree differs"
@@ -94,6 +116,7 @@ has_its_contents() {
     has_tiered_tables
     [[ $name != *-crashed.* ]] || until_true 60 totals_match counted '"directories": ?4\b'
   fi
+  [ "$filled_at" -lt 13 ] || has_bucket_files
   expect "write-behind=$((filled_at >= 11))" "$tfs" get_param write-behind "$mnt"
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
