@@ -10,7 +10,7 @@ bool isProofDue(uint64_t last, uint64_t everySeconds, uint64_t now) {
 }
 
 void ProofSample::offer(size_t backup, ManifestEntry entry) {
-  if (!entry.isRegular()) return;
+  if (!entry.hasData()) return;
   if (entry.sizeBytes > kProofBytesMax) {
     if (!smallestHuge_ || entry.sizeBytes < smallestHuge_->entry.sizeBytes)
       smallestHuge_ = SampledFile{backup, std::move(entry)};

@@ -21,7 +21,7 @@ struct SampledFile {
   ManifestEntry entry;
 };
 
-// Takes a uniform sample of the regular files that it is offered, in constant memory.
+// Takes a uniform sample of the files with data that it is offered, in constant memory.
 class ProofSample {
  public:
   explicit ProofSample(uint64_t seed) : random_(seed) {}

@@ -125,8 +125,9 @@ class RuleWriter {
     const auto at = below_.find(id);
     auto subtree = at == below_.end() ? Subtree() : at->second;
     subtree.hasNeeded |= isNeeded_[id];
+    const uint64_t storedBytes = stored_[id].isReleased() ? 0 : stored_[id].sizeBytes;
     if (!subtree.hasNeeded)
-      subtree.wasteBytes += kEntryCostBytes + std::min(kWasteBytesMax, stored_[id].sizeBytes);
+      subtree.wasteBytes += kEntryCostBytes + std::min(kWasteBytesMax, storedBytes);
     return subtree;
   }
 

@@ -1,7 +1,9 @@
 #include "backup/stored_backup.h"
 
 #include <algorithm>
+#include <cctype>
 #include <set>
+#include <sstream>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -20,6 +22,24 @@ int64_t secondsInTag(const std::string& text) {
   return static_cast<int64_t>(std::min(parseUnsigned(text).value_or(0), kTagSecondsMax));
 }
 
+// restic splits a tag at commas. No agent accepts such a name.
+std::string bucketNameInTag(std::string name) {
+  std::ranges::replace_if(
+      name, [](unsigned char byte) { return std::isgraph(byte) == 0 || byte == ','; }, '?');
+  return name;
+}
+
+void takeBucketTag(const std::string& value, BucketUses& uses) {
+  std::istringstream in(value);
+  const auto number = [&] {
+    std::string text;
+    std::getline(in, text, ':');
+    return parseUnsigned(text).value_or(0);
+  };
+  const BucketUse use{.files = number(), .bytes = number(), .unversionedFiles = number()};
+  if (std::string name; std::getline(in, name)) addBucketUse(uses, bucketNameInTag(name), use);
+}
+
 void takeTag(const std::string& key, const std::string& value, StoredBackup& backup) {
   if (key == "class" || key == "chain-class") backup.className = value;
   if (key == "time" || key == "chain-time") backup.seconds = secondsInTag(value);
@@ -34,6 +54,7 @@ void takeTag(const std::string& key, const std::string& value, StoredBackup& bac
   if (key == "replaced-time") backup.replacedSeconds = secondsInTag(value);
   if (key == "before-loss") backup.beforeLoss = value;
   if (key == "loss-time") backup.lossSeconds = secondsInTag(value);
+  if (key == "bucket") takeBucketTag(value, backup.buckets);
 }
 
 StoredBackup backupOfSnapshot(const ResticSnapshot& snapshot) {
@@ -53,6 +74,13 @@ StoredBackup backupOfSnapshot(const ResticSnapshot& snapshot) {
 }
 
 }  // namespace
+
+void addBucketUse(BucketUses& uses, const std::string& bucket, const BucketUse& more) {
+  auto& sum = uses[uses.size() < kBucketUsesMax || uses.contains(bucket) ? bucket : kOtherBuckets];
+  sum.files += more.files;
+  sum.bytes += more.bytes;
+  sum.unversionedFiles += more.unversionedFiles;
+}
 
 const char* formName(BackupForm form) {
   if (form == BackupForm::kPlain) return "plain";
@@ -99,6 +127,9 @@ std::vector<std::string> tagsOf(const StoredBackup& backup, uint64_t expectedFil
     add("before-loss", backup.beforeLoss);
     add("loss-time", std::to_string(backup.lossSeconds));
   }
+  for (const auto& [bucket, use] : backup.buckets)
+    add("bucket", std::to_string(use.files) + ":" + std::to_string(use.bytes) + ":" +
+                      std::to_string(use.unversionedFiles) + ":" + bucketNameInTag(bucket));
   if (backup.isPartial) tags.emplace_back(kPartialTag);
   return tags;
 }

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +15,18 @@ inline constexpr size_t kHoldTagsMax = 64;
 // A plain backup stands alone. A chain is a base and the deltas that follow it.
 enum class BackupForm : uint8_t { kPlain, kBase, kDelta };
 const char* formName(BackupForm form);
+
+// The names of released files whose data is only in one bucket.
+struct BucketUse {
+  uint64_t files = 0, bytes = 0;
+  uint64_t unversionedFiles = 0;  // their origins have no version ID
+  friend bool operator==(const BucketUse&, const BucketUse&) = default;
+};
+using BucketUses = std::map<std::string, BucketUse>;
+// Buckets after the first kBucketUsesMax count as one, with the name kOtherBuckets.
+inline constexpr size_t kBucketUsesMax = 256;
+inline constexpr const char* kOtherBuckets = "...";
+void addBucketUse(BucketUses& uses, const std::string& bucket, const BucketUse& more);
 
 struct StoredBackup {
   std::string id, className;
@@ -34,6 +47,8 @@ struct StoredBackup {
   // and when the loss became large.
   std::string beforeLoss = {};
   int64_t lossSeconds = 0;
+  // For a delta, the sum over its chain. That also counts files that are replaced or removed.
+  BucketUses buckets = {};
   friend bool operator==(const StoredBackup&, const StoredBackup&) = default;
 };
 

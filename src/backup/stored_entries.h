@@ -16,7 +16,8 @@ using EntryId = uint32_t;
 inline constexpr EntryId kNoEntry = UINT32_MAX;
 inline constexpr size_t kTreeDepthMax = 2048;
 
-// One name in one backup. Its ID is greater than that of its parent.
+// One name in one backup. Its ID is greater than that of its parent. Origins stay in the manifest,
+// because they would take much memory.
 struct StoredEntry {
   std::string name;
   const std::string* text = nullptr;  // the layout, or the target of a symlink
@@ -28,8 +29,10 @@ struct StoredEntry {
   bool isImplied = false;  // a directory that the manifest does not describe
 
   bool isDirectory() const { return kind == ManifestEntry::Kind::kDirectory; }
+  bool isReleased() const { return kind == ManifestEntry::Kind::kReleased; }
   bool isRegular() const {
-    return kind == ManifestEntry::Kind::kFile || kind == ManifestEntry::Kind::kSparseFile;
+    return kind == ManifestEntry::Kind::kFile || kind == ManifestEntry::Kind::kSparseFile ||
+           isReleased();
   }
 };
 

@@ -1,5 +1,6 @@
 // What backups and recovery parse: the policy, manifests, dumps, the names of status parameters,
-// and an OST's rows. Nothing crashes, and no path of a manifest leaves the source.
+// and an OST's rows. Nothing crashes, and no path or key of a manifest leaves the source or the
+// bucket's prefix.
 #include <sstream>
 #include <stdexcept>
 
@@ -23,11 +24,20 @@ std::vector<std::string> fuzz::seeds() {
   std::ostringstream manifest;
   writeManifestHeader(manifest, {});
   writeManifestEntry(manifest, {.path = "a/b", .layout = "generation=1"});
+  std::ostringstream withOrigins;
+  writeManifestHeader(withOrigins, {});
+  writeManifestEntry(withOrigins, {.kind = ManifestEntry::Kind::kReleased,
+                                   .path = "a/b",
+                                   .sizeBytes = 1,
+                                   .origin = {"corpus", "k/l", "v", "e", true}});
+  markManifestWithOrigins(withOrigins);
   const ChainRow row{.id = replicatedChain(2, 0), .epoch = 1, .members = {{.ost = 0}, {.ost = 1}}};
   const std::string policy =
       "source = '/m'\nexclude = ['**/a/**']\n[destination.d]\nurl = 'http://h/b'\nrate = '1M'\n"
       "[class.c]\npatterns = './x/*'\nevery = '1h'\nkeep = 'daily'\nto = ['d']\n";
   return {manifest.str(),
+          withOrigins.str(),
+          "trainfs-class=c,trainfs-time=5,trainfs-bucket=2:30:1:corpus",
           "backup.critical.nas.good",
           "snapshot.42.rule",
           "ignoring error for /data/a: b\nFatal: There were 1 errors\n",
@@ -81,6 +91,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     } else {
       readManifest(in, [](const ManifestEntry& entry) {
         fuzz::require(!entry.path.starts_with('/') && !entry.path.starts_with("../"));
+        if (entry.kind != ManifestEntry::Kind::kReleased) return;
+        const auto& key = entry.origin.key;
+        fuzz::require(entry.sizeBytes != 0 && !entry.origin.etag.empty() && !key.empty() &&
+                      ("/" + key + "/").find("/../") == std::string::npos);
       });
       StoredEntries stored;
       for (const uint32_t chain : {0, 0, 1}) {

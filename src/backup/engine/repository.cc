@@ -196,6 +196,8 @@ StoredBackup Repository::describe(const NewBackup& made) const {
   planned.form = made.form;
   planned.previous = made.previous;
   planned.holds = context_.holds;
+  if (const auto* previous = withId(made.previous)) planned.buckets = previous->buckets;
+  for (const auto& [bucket, use] : made.buckets) backup::addBucketUse(planned.buckets, bucket, use);
   backup::markLoss(backups_, planned);
   if (const auto* newest = backup::newestUntil(backups_, made.className))
     planned.order = std::max(made.seconds, newest->order + 1);

@@ -32,6 +32,7 @@ struct NewBackup {
   // The names of regular files that restic is given, plus the entries that are missing already. The
   // backup is partial if restic stores fewer.
   uint64_t expectedFiles = 0;
+  backup::BucketUses buckets = {};  // of its own manifest
 };
 
 struct BackupResult {

@@ -7,6 +7,7 @@
 #include "backup/manifest.h"
 #include "backup/sorted_index.h"
 #include "backup/store_dump.h"
+#include "backup/stored_backup.h"
 #include "base/small_file.h"
 
 namespace trainfs::formats_test {
@@ -85,6 +86,49 @@ TEST_CASE("a manifest of version 2 is read and written") {
   writeManifestHeader(out, {9, 5});
   for (const auto& entry : entries) writeManifestEntry(out, entry);
   CHECK(out.str() == stored);
+}
+
+TEST_CASE("a manifest of version 3 has origins, and only valid ones") {
+  const auto manifestWith = [](const char* version, const char* size, const std::string& origin) {
+    return "trainfs manifest "s + version + "\0"s + "9 5\0r 7 "s + size + " 1 2 3 4 0 0\0a\0\0"s +
+           origin;
+  };
+  const auto origin = "corpus\0k/l\0v\0e\0"s + "1\0"s;
+  const ManifestEntry entry{.kind = ManifestEntry::Kind::kReleased,
+                            .path = "a",
+                            .inode = 7,
+                            .sizeBytes = 8,
+                            .mtime = {1, 2},
+                            .ctime = {3, 4},
+                            .origin = {"corpus", "k/l", "v", "e", true}};
+  CHECK(entriesIn(manifestWith("3", "8", origin)) == std::vector{entry});
+  std::ostringstream out;
+  writeManifestHeader(out, {9, 5});
+  writeManifestEntry(out, entry);
+  markManifestWithOrigins(out);
+  CHECK(out.str() == manifestWith("3", "8", origin));
+
+  for (const char* version : {"2", "4"})
+    CHECK_THROWS(entriesIn(manifestWith(version, "8", origin)));
+  for (const char* size : {"0", "-1"}) CHECK_THROWS(entriesIn(manifestWith("3", size, origin)));
+  for (size_t bytes = 0; bytes < origin.size(); ++bytes)
+    CHECK_THROWS(entriesIn(manifestWith("3", "8", origin.substr(0, bytes))));
+  const std::string tooLong(1025, 'x');
+  for (const auto& wrong :
+       {"\0k\0v\0e\0"s, "b\0\0v\0e\0"s, "b\0../k\0v\0e\0"s, "b\0/k\0v\0e\0"s, "b\0k\0v\0\0"s,
+        "b\0"s + tooLong + "\0v\0e\0"s, tooLong + "\0k\0v\0e\0"s})
+    CHECK_THROWS(entriesIn(manifestWith("3", "8", wrong + "0\0"s)));
+}
+
+TEST_CASE("the tags of a backup have its buckets") {
+  StoredBackup made{.className = "c", .seconds = 5};
+  for (size_t i = 0; i < kBucketUsesMax + 2; ++i)
+    addBucketUse(made.buckets, "b" + std::to_string(i), {2, 30, 1});
+  CHECK(made.buckets.at(kOtherBuckets) == BucketUse{4, 60, 2});
+  made.buckets = {{"corpus", {2, 30, 1}}};
+  const auto tags = tagsOf(made, 0);
+  CHECK(tags.back() == "trainfs-bucket=2:30:1:corpus");
+  CHECK(backupsAmong({{.id = "a", .tags = tags}}).at(0).buckets == made.buckets);
 }
 
 TEST_CASE("a class state of version 1 is read whole or not at all") {

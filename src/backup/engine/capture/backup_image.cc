@@ -7,8 +7,10 @@
 #include <filesystem>
 #include <utility>
 
+#include "backup/engine/capture/released_clone.h"
 #include "snapshot/mds_walk.h"
 #include "snapshot/tree_remove.h"
+#include "tree/file_origin.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -49,15 +51,19 @@ bool hasHoles(const Folder& in, const std::string& name, const struct stat& stat
   return file && lseek(*file, 0, SEEK_HOLE) < status.st_size;
 }
 
-// The source may have changed between its stat and its clone.
+// The source may have changed between its stat and its clone. A clone with data is dirty, so it
+// cannot be released before restic reads it.
 void describeClone(ManifestEntry& entry, const Folder& in, const std::string& name) {
   using enum ManifestEntry::Kind;
+  if (entry.kind == kReleased) return emptyReleasedClone(entry, in, name);  // a further name
   const auto status = in.stat(name);
   entry.sizeBytes = status.st_size;
   entry.mtime = manifestTimeOf(status.st_mtim);
   if (S_ISREG(status.st_mode)) {
-    entry.kind = hasHoles(in, name, status) ? kSparseFile : kFile;
     entry.layout = layoutTextOf(in, name);
+    if (isReleasedLayout(entry.layout) && takeOriginOfClone(entry, in, name))
+      return emptyReleasedClone(entry, in, name);
+    entry.kind = hasHoles(in, name, status) ? kSparseFile : kFile;
     return;
   }
   entry.kind = S_ISLNK(status.st_mode) ? kSymlink : kSpecial;
@@ -206,7 +212,7 @@ void BackupImage::cloneFile(const std::vector<LiveEntry>& names, const std::vect
 }
 
 bool BackupImage::cloneName(const LiveEntry& from, const Target& to, const std::string& name,
-                            bool isLinked, ManifestEntry entry) {
+                            bool isLinked, ManifestEntry& entry) {
   const Folder& in = from.in->folder;
   if (from.status.st_dev != source_->status.st_dev)
     throw Failure(EXDEV, in.pathOf(from.name) + " is another mount, which cannot be cloned");
@@ -251,6 +257,7 @@ void BackupImage::recordUnknown(const std::string& path, uint64_t retried,
 void BackupImage::record(const ManifestEntry& entry) {
   const MutexLock lock(mutex_);
   backup::writeManifestEntry(manifest_, entry);
+  hasOrigins_ |= entry.kind == ManifestEntry::Kind::kReleased;
 }
 
 void BackupImage::recordMissing(const std::string& path, uint64_t inode,
@@ -296,6 +303,7 @@ void BackupImage::finish(const std::string& quotas, bool isDelta, backup::ClassS
       for (const auto& path : removed_) backup::writeRemovedPath(out, path);
     });
   const MutexLock lock(mutex_);
+  if (hasOrigins_) backup::markManifestWithOrigins(manifest_);
   manifest_.close();
   if (!manifest_) failAt("write", top_->pathOf(kBackupManifest));
   next.retries = std::move(retries_);

@@ -75,9 +75,9 @@ class BackupImage {
   // These two run on the pool.
   void cloneFile(const std::vector<LiveEntry>& names, const std::vector<Target>& targets,
                  bool isOptional);
-  // False: the file has left its name.
+  // False: the file has left its name. All its names share `entry`.
   bool cloneName(const LiveEntry& from, const Target& to, const std::string& name, bool isLinked,
-                 backup::ManifestEntry entry);
+                 backup::ManifestEntry& entry);
   void record(const backup::ManifestEntry& entry);
   void recordMissing(const std::string& path, uint64_t inode, const std::string& reason);
   // `path` stands for what is missing, and the next run visits the inode `retried`.
@@ -100,6 +100,7 @@ class BackupImage {
 
   Mutex mutex_;
   std::ofstream manifest_ GUARDED_BY(mutex_);
+  bool hasOrigins_ GUARDED_BY(mutex_) = false;
   std::vector<Lost> lost_ GUARDED_BY(mutex_);
   std::vector<MissingFile> missing_ GUARDED_BY(mutex_);
   std::set<uint64_t> retries_ GUARDED_BY(mutex_);

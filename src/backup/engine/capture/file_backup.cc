@@ -5,6 +5,7 @@
 #include <random>
 #include <unordered_set>
 
+#include "admin/services/bucket_client.h"
 #include "backup/engine/backup_source.h"
 #include "backup/engine/capture/class_scan.h"
 #include "backup/engine/capture/state_store.h"
@@ -36,6 +37,16 @@ uint64_t digestOfPolicy(const backup::Policy& policy, uint64_t sourceInode) {
   return digestOfText(out.take());
 }
 
+// For backups with origins. A restore leaves no changelog record, so without this they would still
+// depend on a bucket after `tfs bucket unlink --load`. An error causes only a full backup.
+uint64_t digestWithLinks(uint64_t policyDigest, const Mount& mount) {
+  BucketSurvey survey;
+  Writer out;
+  out.put(policyDigest).put(surveyBuckets(mount, survey).code == 0);
+  for (const auto& link : survey.links) out.putString(link.bucket);
+  return digestOfText(out.take());
+}
+
 MemberKind memberKindOf(const ManifestEntry& entry) {
   return entry.kind == ManifestEntry::Kind::kDirectory ? MemberKind::kDirectory
                                                        : MemberKind::kOther;
@@ -49,6 +60,7 @@ struct ClassCapture {
   std::unique_ptr<BackupImage> image;  // null: nothing has changed
   BackupForm form = BackupForm::kPlain;
   uint64_t expectedFiles = 0;
+  backup::BucketUses buckets;
   ClassState next;
 };
 
@@ -66,12 +78,15 @@ class ClassCapturer {
     if (hasRecords) made_.feed->seek(last_.cursors);
     const uint64_t policy =
         digestOfPolicy(context_.policy, Folder(context_.policy.source).stat().st_ino);
-    const bool follows = hasRecords && made_.continues && last_.policyDigest == policy;
+    const uint64_t withLinks = digestWithLinks(policy, context_.mount);
+    const bool follows = hasRecords && made_.continues &&
+                         (last_.policyDigest == policy || last_.policyDigest == withLinks);
     std::function<bool(uint64_t)> isMember = [&](uint64_t inode) { return rules_.isMember(inode); };
     ChangeHints hints(follows ? isMember : nullptr);
     SourceTree tree(context_.policy.source, context_.mount, hints);
     if (!follows || !takeChanges(hints, tree)) takeAll(hints, tree);
-    made_.next.policyDigest = policy;
+    const bool hadOrigins = made_.next.policyDigest == withLinks;  // false after takeAll()
+    made_.next.policyDigest = hadOrigins || !made_.buckets.empty() ? withLinks : policy;
     made_.next.quotasDigest = digestOfText(quotas_);
     made_.next.cursors = made_.feed->positions();
   }
@@ -121,7 +136,7 @@ class ClassCapturer {
     std::vector<backup::SortedIndex::Pair> members, stamps;
     readEntries([&](const ManifestEntry& entry) {
       members.push_back({entry.inode, static_cast<uint64_t>(memberKindOf(entry))});
-      if (entry.isRegular()) stamps.push_back(changeStampOf(entry));
+      if (entry.hasData()) stamps.push_back(changeStampOf(entry));
     });
     states_.saveIndex(run_, StateStore::Index::kMembers, members);
     states_.saveIndex(run_, StateStore::Index::kStamps, stamps);
@@ -129,11 +144,14 @@ class ClassCapturer {
                                         &backup::SortedIndex::Pair::value);
   }
 
-  // It also counts the files that restic has to store.
+  // It also counts the files that restic has to store, and the released ones.
   void readEntries(const std::function<void(const ManifestEntry&)>& take) {
     made_.expectedFiles = made_.form == BackupForm::kDelta ? 3 : 2;  // those beside the data
     made_.image->readManifest([&](const ManifestEntry& entry) {
       if (entry.isRegular() || entry.kind == ManifestEntry::Kind::kMissing) ++made_.expectedFiles;
+      if (entry.kind == ManifestEntry::Kind::kReleased)
+        backup::addBucketUse(made_.buckets, entry.origin.bucket,
+                             {1, entry.sizeBytes, entry.origin.version.empty() ? 1U : 0U});
       take(entry);
     });
   }
@@ -205,7 +223,8 @@ class FileBackup final : public BackupSource {
                    .seconds = begun.seconds,
                    .form = capture_->form,
                    .treeFiles = capture_->next.treeFiles,
-                   .expectedFiles = capture_->expectedFiles};
+                   .expectedFiles = capture_->expectedFiles,
+                   .buckets = capture_->buckets};
     std::vector<std::string> names = {kBackupData, kBackupManifest, kBackupQuotas};
     if (made.form == BackupForm::kDelta) {
       made.previous = last.backupId;

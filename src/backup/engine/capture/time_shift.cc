@@ -24,7 +24,7 @@ uint64_t hashOfFields(Writer& fields) {
 std::vector<ManifestEntry> findDisguised(const BackupImage& image, const StampLookup& before) {
   std::vector<ManifestEntry> disguised;
   image.readManifest([&](ManifestEntry entry) {
-    if (!entry.isRegular()) return;
+    if (!entry.hasData()) return;
     const auto [key, value] = changeStampOf(entry);
     if (before(key).value_or(value) != value) disguised.push_back(std::move(entry));
   });
@@ -42,7 +42,7 @@ std::optional<std::vector<ManifestEntry>> findDisguisedSince(const ParentSearch&
     std::ifstream in(file, std::ios::binary);
     backup::readManifest(in, [&](const ManifestEntry& entry) {
       const auto [key, value] = changeStampOf(entry);
-      if (entry.isRegular()) stamps[key] = value;
+      if (entry.hasData()) stamps[key] = value;
     });
   } catch (const std::runtime_error& error) {
     search.context.warn(std::string(error.what()) + "; reading all files again");

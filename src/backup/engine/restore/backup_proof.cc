@@ -18,6 +18,7 @@
 #include "snapshot/snapshot_directory.h"
 #include "snapshot/tree_remove.h"
 #include "snapshot/work_directory.h"
+#include "tree/file_origin.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -42,6 +43,12 @@ bool isAsInManifest(const Descriptor& file, const backup::ManifestEntry& entry) 
   return file && fstat(*file, &status) == 0 && status.st_ino == entry.inode &&
          static_cast<uint64_t>(status.st_size) == entry.sizeBytes &&
          timeOf(status.st_mtim) == entry.mtime && timeOf(status.st_ctim) == entry.ctime;
+}
+
+// A release changes no time, and can come at any moment.
+bool mayNeedDownload(const Descriptor& file) {
+  const auto origin = askOrigin(*file);
+  return !origin || origin->isClean || origin->isReleased;
 }
 
 // Nothing: one of them cannot be read.
@@ -71,6 +78,7 @@ class ChainProof {
     if (!byBackup.empty() && totals_.files == 0)
       throw Failure(EUCLEAN, "the backup lacks all files of the sample; run `tfs backup run`");
     totals_.id = last.id;
+    totals_.buckets = last.buckets;
     return totals_;
   }
 
@@ -117,7 +125,9 @@ class ChainProof {
       if (!copy || fstat(*copy, &status) != 0) throw wrong("is missing");
       if (static_cast<uint64_t>(status.st_size) != file.sizeBytes) throw wrong("has a wrong size");
       const auto live = openSampledFile(source_, file.path);
-      const auto isSame = isAsInManifest(live, file) ? haveSameBytes(copy, live) : std::nullopt;
+      const auto isSame = isAsInManifest(live, file) && !mayNeedDownload(live)
+                              ? haveSameBytes(copy, live)
+                              : std::nullopt;
       if (isSame && isAsInManifest(live, file)) {
         if (!*isSame) throw wrong("differs from the live file, which has not changed");
         ++totals_.compared;

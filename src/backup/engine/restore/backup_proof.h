@@ -11,6 +11,7 @@ struct ProofTotals {
   std::string id;  // of the newest backup
   uint64_t files = 0, bytes = 0;
   uint64_t compared = 0;  // with the live file; the others have changed, so only their size counts
+  backup::BucketUses buckets;  // the sample has none of these files
 };
 
 struct ProofEvents {

@@ -46,11 +46,12 @@ std::string adviceOnMissing(const std::vector<std::string>& paths) {
 class Restoration {
  public:
   Restoration(const Repository& repository, const RestoreOptions& options,
-              std::vector<std::string> paths, std::string source)
+              std::vector<std::string> paths, std::string source, const Warn& warn)
       : repository_(repository),
         options_(options),
         paths_(std::move(paths)),
-        source_(std::move(source)) {}
+        source_(std::move(source)),
+        warn_(warn) {}
 
   void load(const std::vector<BackupChain>& chains) {
     for (const auto& chain : chains) {
@@ -63,6 +64,26 @@ class Restoration {
     // A path can be a symlink that a manifest of version 1 omits.
     if (std::ranges::count(stored_.manifests(), 1, &backup::StoredManifest::version) == 0)
       requireKnownPaths();
+  }
+
+  // Before anything is downloaded. `mount` is that of the target, or null.
+  void prepareForReleased(const Mount* mount) {
+    backup::EntryId first = backup::kNoEntry;
+    uint64_t count = 0;
+    for (backup::EntryId id = 0; id < stored_.size(); ++id)
+      if (plan_.isNeeded[id] && stored_[id].isReleased() && count++ == 0) first = id;
+    if (count == 0) return;
+    try {
+      if (mount == nullptr || !options_.connect)
+        throw Failure(ENOTTY, "their data is only in a bucket, and the target is not on trainfs");
+      access_ = options_.connect(*mount);
+    } catch (const Failure& error) {
+      const auto reason = "cannot restore " + std::to_string(count) + " released files, such as " +
+                          stored_.pathOf(first) + ": " + error.message;
+      if (!options_.allowsPartial)
+        throw Failure(error.code, reason + "; --partial restores the rest, and lists these files");
+      warn_(reason);
+    }
   }
 
   // Nothing: release 0.2.0 has made all these backups.
@@ -97,11 +118,18 @@ class Restoration {
     return attributes_[backup::kRootNode];
   }
 
-  void warnOfDisplaced(const Warn& warn) const {
+  void warnOfUnservedBuckets() const {
+    for (const auto& [bucket, use] : totals_.buckets)
+      if (!access_.served.contains(bucket) && bucket != backup::kOtherBuckets)
+        warn_("no agent has the bucket '" + bucket + "', so reads of its files wait; " +
+              kBucketAgentAdvice);
+  }
+
+  void warnOfDisplaced() const {
     for (backup::NodeId id = 0; id < tree_->size(); ++id)
       if (isPresent_[id] && (*tree_)[id].isDisplaced)
-        warn(tree_->pathOf(id) + " is from an older backup, and a newer entry has its name; " +
-             "it was renamed or deleted in between");
+        warn_(tree_->pathOf(id) + " is from an older backup, and a newer entry has its name; " +
+              "it was renamed or deleted in between");
   }
 
   Failure applySettings(const Folder& target, const Warn& warn) const {
@@ -111,18 +139,20 @@ class Restoration {
   const RestoreTotals& totals() const { return totals_; }
 
  private:
+  std::ifstream openFetched(const StoredBackup& backup, const char* name,
+                            const LocalScratch& scratch) const {
+    const auto file = joinPath(scratch.path(), name);
+    repository_.fetch(backup, name, file);
+    std::ifstream in(file, std::ios::binary);
+    if (!in) failAt("open", file);
+    return in;
+  }
+
   void loadManifest(const StoredBackup& backup) {
     const LocalScratch scratch;
-    const auto open = [&](const char* name) {
-      const auto file = joinPath(scratch.path(), name);
-      repository_.fetch(backup, name, file);
-      std::ifstream in(file, std::ios::binary);
-      if (!in) failAt("open", file);
-      return in;
-    };
     const bool isDelta = backup.form == BackupForm::kDelta;
-    auto manifest = open(kBackupManifest);
-    auto removed = isDelta ? open(kBackupRemoved) : std::ifstream();
+    auto manifest = openFetched(backup, kBackupManifest, scratch);
+    auto removed = isDelta ? openFetched(backup, kBackupRemoved, scratch) : std::ifstream();
     try {
       stored_.add(totals_.backups.size(), backup.seconds, manifest, isDelta ? &removed : nullptr);
     } catch (const std::runtime_error& error) {
@@ -145,10 +175,13 @@ class Restoration {
   }
 
   void download(const Folder& staging, bool setsLayouts) {
+    auto isWanted = plan_.isNeeded;
+    for (backup::EntryId id = 0; id < isWanted.size() && !access_.send; ++id)
+      if (stored_[id].isReleased()) isWanted[id] = false;
     bool hasNewEntries = false;
     for (uint32_t i = 0; i < backups_.size(); ++i) {
       auto& stage = stages_.emplace_back(stored_, i, staging, setsLayouts);
-      hasNewEntries |= stage.download(repository_, backups_[i], plan_.isNeeded, paths_);
+      hasNewEntries |= stage.download(repository_, backups_[i], isWanted, paths_);
     }
     if (hasNewEntries) makePlan();
     requireKnownPaths();
@@ -156,12 +189,47 @@ class Restoration {
 
   StagedBackup& stageOf(backup::NodeId id) { return stages_[tree_->entryOf(id).backup]; }
 
+  // An empty file from restic must never count as intact. Returns the first failure.
+  Failure restoreReleased() {
+    constexpr uint64_t kReleasedWarningsMax = 20;
+    const auto hasEmptyFile = isIntact_;
+    std::set<uint32_t> indexes;
+    for (backup::EntryId id = 0; id < stored_.size(); ++id) {
+      if (!stored_[id].isReleased() || !isIntact_[id]) continue;
+      isIntact_[id] = false;
+      if (access_.send) indexes.insert(stored_[id].backup);
+    }
+    Failure first;
+    uint64_t failures = 0;
+    const auto created = [&](backup::EntryId id, const backup::StoredOrigin& origin) {
+      isIntact_[id] = true;
+      backup::addBucketUse(totals_.buckets, origin.bucket,
+                           {1, stored_[id].sizeBytes, origin.version.empty() ? 1U : 0U});
+    };
+    const auto failed = [&](backup::EntryId id, const Failure& error) {
+      if (++failures > kReleasedWarningsMax) return;
+      const auto reason =
+          "cannot restore the released file " + stored_.pathOf(id) + ": " + error.message;
+      if (!first) first = Failure(error.code, reason);
+      if (options_.allowsPartial) warn_(reason);
+    };
+    for (const uint32_t index : indexes) {
+      const LocalScratch scratch;
+      auto manifest = openFetched(backups_[index], kBackupManifest, scratch);
+      const Folder data = stages_[index].openData();
+      ReleasedRestore(stored_, index, data, access_.send, {created, failed})
+          .run(manifest, hasEmptyFile);
+    }
+    return first;
+  }
+
   void check() {
     isIntact_.resize(stored_.size());
     for (auto& stage : stages_) {
       stage.check(plan_.isNeeded, isIntact_);
       totals_.withoutLayout += stage.withoutLayout();
     }
+    const Failure ofReleased = restoreReleased();
     auto missing = plan_.lacking;
     std::string resticError;
     isPresent_.resize(tree_->size());
@@ -186,6 +254,9 @@ class Restoration {
     missing.erase(std::ranges::unique(missing).begin(), missing.end());
     if (!options_.allowsPartial && !resticError.empty())
       throw Failure(EIO, resticError + "; this affects " + adviceOnMissing(missing));
+    if (!options_.allowsPartial && ofReleased)
+      throw Failure(ofReleased.code,
+                    ofReleased.message + "; the restore would lack " + adviceOnMissing(missing));
     if (!options_.allowsPartial && !missing.empty())
       throw Failure(EUCLEAN, "the backup lacks " + adviceOnMissing(missing));
     totals_.missing = std::move(missing);
@@ -221,6 +292,8 @@ class Restoration {
   const RestoreOptions& options_;
   const std::vector<std::string> paths_;
   const std::string source_;
+  const Warn& warn_;
+  BucketAccess access_;  // without `send`, no released file can be restored
   backup::StoredEntries stored_;
   std::vector<StoredBackup> backups_;  // by the index of the manifest
   std::deque<StagedBackup> stages_;    // the same
@@ -283,13 +356,15 @@ void restoreBackup(const backup::Policy& policy, const BackupScope& scope,
   if (options.withSettings && mount == nullptr)
     throw Failure(ENOTTY, into + " is not on a trainfs file system; omit --settings");
 
-  Restoration restoration(repository, options, std::move(paths), policy.source);
+  Restoration restoration(repository, options, std::move(paths), policy.source, warn);
   restoration.load(chains);
+  restoration.prepareForReleased(mount);
   const auto quotas = options.withSettings ? restoration.fetchQuotas() : std::nullopt;
   if (options.withSettings && !quotas)
     warn("backups of release 0.2.0 have no projects, flags or quota limits; set them again");
   const auto attributes = restoration.restoreInto(target, mount != nullptr);
-  restoration.warnOfDisplaced(warn);
+  restoration.warnOfDisplaced();
+  restoration.warnOfUnservedBuckets();
   done(restoration.totals());
   if (attributes) applyAttributes(target, ".", *attributes);
   const auto failure =

@@ -7,7 +7,6 @@
 #include <array>
 #include <cstdio>
 
-#include "backup/engine/backup_source.h"
 #include "base/worker_pool.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
@@ -46,6 +45,7 @@ bool isAsStored(const backup::StoredEntry& entry, const struct stat& status) {
   if (entry.isDirectory()) return S_ISDIR(status.st_mode);
   if (entry.kind == backup::ManifestEntry::Kind::kSymlink) return S_ISLNK(status.st_mode);
   if (!entry.isRegular()) return true;
+  if (entry.isReleased()) return S_ISREG(status.st_mode) && status.st_size == 0;
   return S_ISREG(status.st_mode) && static_cast<uint64_t>(status.st_size) == entry.sizeBytes &&
          (status.st_mtim.tv_sec != kUnrestoredTime.tv_sec ||
           status.st_mtim.tv_nsec != kUnrestoredTime.tv_nsec);

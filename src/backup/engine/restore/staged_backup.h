@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/engine/backup_source.h"
 #include "backup/engine/repository.h"
 #include "backup/restore_plan.h"
 #include "snapshot/entries.h"
@@ -37,6 +38,7 @@ class StagedBackup {
   // Sets `isIntact` for the needed entries that are, and completes their layouts.
   void check(const std::vector<bool>& isNeeded, std::vector<bool>& isIntact);
 
+  Folder openData() const { return folder_.open(kBackupData); }
   const std::string& resticError() const { return resticError_; }
   bool hasResticFailedOn(backup::EntryId id) const;
   uint64_t withoutLayout() const { return withoutLayout_; }
