@@ -74,10 +74,13 @@ class ScheduleRun {
       ofRemains = error;
     }
     const auto snapshots = directory.pathOf(kSnapshotsName);
-    if (needsScheduledSnapshot(directory))
-      report_("created " + joinPath(snapshots, createScheduledSnapshot(directory, secondsNow())));
-    else if (!onlyDue_)
+    if (needsScheduledSnapshot(directory)) {
+      const auto [name, totals] = createScheduledSnapshot(directory, secondsNow());
+      report_("created " + joinPath(snapshots, name));
+      reportReleasedFiles(totals, report_, report_);
+    } else if (!onlyDue_) {
       report_(directory.path() + " is unchanged or empty, and needs no snapshot");
+    }
     // An administrator can change or remove the schedule during a long run.
     while (const auto schedule = storedSchedule()) {
       const auto expired = expireScheduledSnapshot(directory, schedule->keep);

@@ -82,10 +82,10 @@ bool needsScheduledSnapshot(const Folder& directory) {
   }
 }
 
-std::string createScheduledSnapshot(const Folder& directory, uint64_t nowSeconds) {
-  auto name = nextScheduledName(directory, ensureSnapshots(directory), nowSeconds);
-  createSnapshot(directory, name, true, scheduledWorkPrefix());
-  return name;
+std::pair<std::string, CloneTotals> createScheduledSnapshot(const Folder& directory,
+                                                            uint64_t nowSeconds) {
+  const auto name = nextScheduledName(directory, ensureSnapshots(directory), nowSeconds);
+  return {name, createSnapshot(directory, name, true, scheduledWorkPrefix())};
 }
 
 std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep) {

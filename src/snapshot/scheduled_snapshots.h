@@ -5,8 +5,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
-#include "snapshot/entries.h"
+#include "snapshot/tree_clone.h"
 
 namespace trainfs::tfs {
 
@@ -16,8 +17,9 @@ void removeScheduleRemains(const Folder& directory);
 // False if the directory equals the newest scheduled snapshot, or has become empty.
 bool needsScheduledSnapshot(const Folder& directory);
 
-// Returns its name.
-std::string createScheduledSnapshot(const Folder& directory, uint64_t nowSeconds);
+// Returns its name, and what it has.
+std::pair<std::string, CloneTotals> createScheduledSnapshot(const Folder& directory,
+                                                            uint64_t nowSeconds);
 
 // Deletes the oldest scheduled snapshot if there are more than `keep`, and returns its name.
 std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep);

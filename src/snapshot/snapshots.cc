@@ -164,7 +164,8 @@ void deleteSnapshots(const Folder& directory, const std::vector<std::string>& na
 }
 
 uint64_t restoreSnapshot(const Folder& directory, const std::string& name,
-                         const std::vector<std::string>& wanted, bool removesOthers) {
+                         const std::vector<std::string>& wanted, bool removesOthers,
+                         const Warn& warn) {
   const Folder snapshot = openSnapshot(directory, name);
   if (!snapshot.isImmutable()) throw Failure(EINVAL, snapshot.path() + " is unfinished");
   std::vector<std::string> paths;
@@ -176,10 +177,10 @@ uint64_t restoreSnapshot(const Folder& directory, const std::string& name,
     paths.push_back(path);
   }
   if (paths.empty()) paths = {"."};
-  return restoreTree(snapshot, directory, paths, removesOthers);
+  return restoreTree(snapshot, directory, paths, removesOthers, warn);
 }
 
-void clonePath(const std::string& sourceText, const std::string& targetText, bool perFile) {
+CloneTotals clonePath(const std::string& sourceText, const std::string& targetText, bool perFile) {
   std::error_code error;
   const auto source = fs::canonical(sourceText, error);
   if (error) failAt("clone", sourceText, error.value());
@@ -198,7 +199,8 @@ void clonePath(const std::string& sourceText, const std::string& targetText, boo
   const std::string name = target.filename();
   if (to.find(name)) failAt("create", target, EEXIST);
   const Staging staging(to, ".tfs-clone-");
-  cloneEntry(from, isFolder ? "." : source.filename(), staging.folder(), name, perFile);
+  const auto totals =
+      cloneEntry(from, isFolder ? "." : source.filename(), staging.folder(), name, perFile);
   // Only root can move a directory that it cannot write.
   const mode_t mode = staging.folder().stat(name).st_mode & ALLPERMS;
   const bool isLocked = isFolder && (mode & S_IWUSR) == 0 && geteuid() != 0;
@@ -206,6 +208,7 @@ void clonePath(const std::string& sourceText, const std::string& targetText, boo
   if (renameat2(staging.folder().fd(), name.c_str(), to.fd(), name.c_str(), RENAME_NOREPLACE) != 0)
     failAt("create", target);
   if (isLocked) fchmodat(to.fd(), name.c_str(), mode, 0);
+  return totals;
 }
 
 }  // namespace trainfs::tfs

@@ -29,9 +29,10 @@ void deleteSnapshots(const Folder& directory, const std::vector<std::string>& na
 // Restores the `wanted` paths, which are relative to the directory, or else all of it. Returns the
 // number of entries that it has changed.
 uint64_t restoreSnapshot(const Folder& directory, const std::string& name,
-                         const std::vector<std::string>& wanted, bool removesOthers);
+                         const std::vector<std::string>& wanted, bool removesOthers,
+                         const Warn& warn);
 
 // If the target is a directory, the clone is made in it. Nothing is overwritten.
-void clonePath(const std::string& sourceText, const std::string& targetText, bool perFile);
+CloneTotals clonePath(const std::string& sourceText, const std::string& targetText, bool perFile);
 
 }  // namespace trainfs::tfs

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <memory>
 #include <set>
@@ -13,6 +14,7 @@
 #include "snapshot/mds_walk.h"
 #include "snapshot/tree_remove.h"
 #include "trainfs/protocol/changes.h"
+#include "tree/file_origin.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -36,6 +38,17 @@ Stamp stampOf(const struct stat& status) {
           {status.st_ctim.tv_sec, status.st_ctim.tv_nsec}};
 }
 
+// Returns TreeReleased, as the MDS does for the files that it clones itself.
+uint8_t releasedStateOf(const Folder& in, const std::string& name, const struct stat& status) {
+  if (!S_ISREG(status.st_mode) || status.st_size == 0 || !isReleasedLayout(layoutTextOf(in, name)))
+    return 0;
+  const Descriptor file(
+      openat(in.fd(), name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  const auto origin = askOrigin(*file);
+  const bool isVersioned = origin && !origin->object.version.empty();
+  return kHasReleasedFiles | (isVersioned ? 0 : kHasUnversionedFiles);
+}
+
 class TreeClone {
  public:
   TreeClone(const Folder& source, const Folder& target, const CloneOptions& options)
@@ -52,6 +65,7 @@ class TreeClone {
       if (!changed_) break;
     }
     totals_.isConsistent = !changed_;
+    totals_.released = released_;
     if (changed_ && !options_.perFile)
       throw Failure(EBUSY, joinPath(source_.path(), *changed_) +
                                " keeps changing; try again later, or use --per-file");
@@ -147,6 +161,7 @@ class TreeClone {
         walked.totals.digest != node.atMds->digest)
       changed_ = path;
     node.atMds = walked.totals;
+    released_ |= walked.released;
     mdts_.insert(InodeId{node.stamp.inode}.birthMdt());
     return true;
   }
@@ -217,6 +232,7 @@ class TreeClone {
     queue_.add(place.get(), [this, place, name, status = *status, isDirect, &node, &to] {
       node.isCopied = isDirect ? copyEntry(place->source, name, status, to, name, node.isSealed)
                                : links_.link(place->source, name, status, to, name);
+      if (node.isCopied) released_ |= releasedStateOf(place->source, name, status);
     });
   }
 
@@ -293,11 +309,21 @@ class TreeClone {
   std::set<uint16_t> mdts_;             // that have files of the source
   std::optional<std::string> changed_;  // a path that this round had to copy or remove
   CloneTotals totals_;
+  std::atomic<uint8_t> released_ = 0;
   Progress progress_{"entries"};
   WorkerPool queue_ = WorkerPool::forChanges();  // last: its tasks use the rest
 };
 
 }  // namespace
+
+void reportReleasedFiles(const CloneTotals& totals, const Warn& note, const Warn& warn) {
+  if ((totals.released & kHasReleasedFiles) != 0)
+    note("it has released files, which depend on their bucket");
+  if ((totals.released & kHasUnversionedFiles) != 0)
+    warn(
+        "some released files have no version ID, and are lost if their objects in the bucket are "
+        "overwritten or deleted; see tfs-clone(1)");
+}
 
 CloneTotals cloneTree(const Folder& source, const Folder& target, const CloneOptions& options) {
   return TreeClone(source, target, options).run();
@@ -316,7 +342,10 @@ CloneTotals cloneEntry(const Folder& from, const std::string& name, const Folder
   links.finish();
   revokeWriteGrants(to, InodeId{status.st_ino}.birthMdt());
   if (!isCopied) failAt("clone", from.pathOf(name), ESTALE);
-  return {.files = 1, .bytes = static_cast<uint64_t>(status.st_size), .isConsistent = true};
+  return {.files = 1,
+          .bytes = static_cast<uint64_t>(status.st_size),
+          .isConsistent = true,
+          .released = releasedStateOf(from, name, status)};
 }
 
 }  // namespace trainfs::tfs

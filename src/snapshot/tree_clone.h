@@ -22,7 +22,11 @@ struct CloneOptions {
 struct CloneTotals {
   uint64_t files = 0, bytes = 0;
   bool isConsistent = false;
+  uint8_t released = 0;  // TreeReleased
 };
+
+// For the user. `note` gets a fact, and `warn` a risk.
+void reportReleasedFiles(const CloneTotals& totals, const Warn& note, const Warn& warn);
 
 // `target` is empty, and comes from Folder::makePrivate().
 CloneTotals cloneTree(const Folder& source, const Folder& target, const CloneOptions& options);

@@ -12,33 +12,43 @@
 #include "snapshot/mds_walk.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
+#include "tree/file_origin.h"
 
 namespace trainfs::tfs {
 namespace {
 
-// Two files that share their objects can differ only in the part on the MDT.
-uint64_t bytesToCompare(const Folder& one, const std::string& name, const Folder& other,
-                        const std::string& otherName, uint64_t sizeBytes) {
-  const auto objectsOf = [](const Folder& in, const std::string& file) {
-    auto layout =
-        striping::parseLayout(layoutTextOf(in, file), striping::StateFields::kKeep).layout;
-    layout.source = layout.objectInode({in.stat(file).st_ino});
-    return layout;
-  };
-  const auto layout = objectsOf(one, name);
-  const bool isShared = layout.isShared() && layout == objectsOf(other, otherName);
-  return isShared ? striping::bytesOnMdt(layout, {0, sizeBytes}) : sizeBytes;
+Layout objectsOfFile(const Folder& in, const std::string& name) {
+  auto layout = striping::parseLayout(layoutTextOf(in, name), striping::StateFields::kKeep).layout;
+  layout.source = layout.objectInode({in.stat(name).st_ino});
+  return layout;
 }
 
-bool haveSameBytes(const Folder& one, const std::string& name, const Folder& other,
-                   const std::string& otherName, uint64_t bytes) {
+// Two files that share their objects can differ only in the part on the MDT. A released file equals
+// only a clean file with the same origin, so nothing is downloaded.
+bool haveSameData(const Folder& one, const std::string& name, const Folder& other,
+                  const std::string& otherName, uint64_t sizeBytes) {
+  const auto layout = objectsOfFile(one, name), otherLayout = objectsOfFile(other, otherName);
+  const bool isShared = layout.isShared() && layout == otherLayout;
+  const uint64_t bytes = isShared ? striping::bytesOnMdt(layout, {0, sizeBytes}) : sizeBytes;
   if (bytes == 0) return true;
-  constexpr int kFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-  const Descriptor first(openat(one.fd(), name.c_str(), kFlags));
-  const Descriptor second(openat(other.fd(), otherName.c_str(), kFlags));
+  const auto open = [&](const Folder& in, const std::string& file) {
+    Descriptor opened(
+        openat(in.fd(), file.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    if (!opened) failAt("compare", other.pathOf(otherName));
+    return opened;
+  };
+  const Descriptor first = open(one, name), second = open(other, otherName);
+  if (!isShared) {
+    const auto origin = askOrigin(*first), otherOrigin = askOrigin(*second);
+    if (origin && otherOrigin && origin->provesSameData(*otherOrigin)) return true;
+    if (layout.released || otherLayout.released) {
+      if (origin && otherOrigin) return false;
+      failAt("compare", other.pathOf(otherName), (origin ? otherOrigin : origin).errnoOrZero());
+    }
+  }
   const auto read = [&](const Descriptor& file, uint64_t offset) {
     std::string data(std::min(bytes - offset, kMiB), '\0');
-    const ssize_t got = file ? pread(*file, data.data(), data.size(), offset) : -1;
+    const ssize_t got = pread(*file, data.data(), data.size(), offset);
     if (got < 0) failAt("compare", other.pathOf(otherName));
     data.resize(got);
     return data;
@@ -101,9 +111,7 @@ bool areEqual(const Folder& one, const std::string& name, const struct stat& fir
       readAttributes(one, name, first).xattrs != readAttributes(other, otherName, second).xattrs)
     return false;
   if (S_ISLNK(first.st_mode)) return linkTextOf(one, name) == linkTextOf(other, otherName);
-  return !S_ISREG(first.st_mode) ||
-         haveSameBytes(one, name, other, otherName,
-                       bytesToCompare(one, name, other, otherName, first.st_size));
+  return !S_ISREG(first.st_mode) || haveSameData(one, name, other, otherName, first.st_size);
 }
 
 void visitPossibleDifferences(const Folder& one, const Folder& other, bool comparesTimes,

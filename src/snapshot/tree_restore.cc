@@ -12,6 +12,7 @@
 #include "snapshot/tree_compare.h"
 #include "snapshot/tree_remove.h"
 #include "trainfs/protocol/changes.h"
+#include "tree/file_origin.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -37,7 +38,8 @@ int copyRestoredRange(int source, int target, off_t offset, off_t end) {
 
 // That needs no right to change the directory, and no room for both versions. The file grows first,
 // so it keeps its contents if there is no room for that.
-void copyInPlace(const Folder& from, const Folder& into, const std::string& name) {
+void copyInPlace(const Folder& from, const Folder& into, const std::string& name,
+                 const Warn& warn) {
   constexpr int kFlags = O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
   const Descriptor source(openat(from.fd(), name.c_str(), O_RDONLY | kFlags));
   if (!source) failAt("read", from.pathOf(name));
@@ -45,6 +47,17 @@ void copyInPlace(const Folder& from, const Folder& into, const std::string& name
   struct stat present{};
   if (!target || fstat(*target, &present) != 0) failAt("restore", into.pathOf(name));
   const auto wanted = from.stat(name);
+  const bool isSourceReleased = isReleasedLayout(layoutTextOf(from, name));
+  const bool isTargetReleased = isReleasedLayout(layoutTextOf(into, name));
+  const bool grows = wanted.st_size > present.st_size;
+  if (isSourceReleased || (isTargetReleased && grows))
+    warn("the quota or the permissions do not allow a clone at " + into.pathOf(name) +
+         ", so restoring it needs a download from its bucket");
+  if (char first = 0; isSourceReleased && pread(*source, &first, 1, 0) < 0)
+    failAt("read", from.pathOf(name));
+  // A write would first download what it overwrites.
+  if (isTargetReleased && !grows && ftruncate(*target, 0) != 0)
+    failAt("restore", into.pathOf(name));
   const off_t common = std::min(present.st_size, wanted.st_size);
   if (const int error = copyRestoredRange(*source, *target, common, wanted.st_size)) {
     failAt(ftruncate(*target, present.st_size) == 0 ? "restore" : "finish restoring",
@@ -58,8 +71,8 @@ void copyInPlace(const Folder& from, const Folder& into, const std::string& name
 
 class TreeRestore {
  public:
-  TreeRestore(const Folder& directory, bool removesOthers)
-      : snapshots_(directory.open(kSnapshotsName)), removesOthers_(removesOthers) {}
+  TreeRestore(const Folder& directory, bool removesOthers, const Warn& warn)
+      : snapshots_(directory.open(kSnapshotsName)), removesOthers_(removesOthers), warn_(warn) {}
 
   // Missing directories on the way are created, and get their attributes from the snapshot.
   void restorePath(const Folder& from, const Folder& into, const std::string& path) {
@@ -146,7 +159,7 @@ class TreeRestore {
       if (!isRefusedOrFull(error.code) || !present || !S_ISREG(present->st_mode) ||
           !S_ISREG(wanted.st_mode))
         throw;
-      copyInPlace(from, into, name);
+      copyInPlace(from, into, name, warn_);
     }
   }
 
@@ -185,6 +198,7 @@ class TreeRestore {
 
   const Folder snapshots_;
   const bool removesOthers_;
+  const Warn& warn_;
   LinkedClones links_{snapshots_, kUnfinishedPrefix};
   std::set<uint16_t> mdts_;  // of the files that it has cloned one by one
   uint64_t count_ = 0, failures_ = 0;
@@ -195,8 +209,8 @@ class TreeRestore {
 }  // namespace
 
 uint64_t restoreTree(const Folder& snapshot, const Folder& directory,
-                     const std::vector<std::string>& paths, bool removesOthers) {
-  TreeRestore restore(directory, removesOthers);
+                     const std::vector<std::string>& paths, bool removesOthers, const Warn& warn) {
+  TreeRestore restore(directory, removesOthers, warn);
   try {
     for (const auto& path : paths) restore.restorePath(snapshot, directory, path);
   } catch (const Failure&) {

@@ -1,5 +1,7 @@
 // tfs clone: copies a file or tree without copying its data.
 
+#include <cstdio>
+
 #include "snapshot/snapshots.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/snapshot/snapshot_commands.h"
@@ -13,7 +15,11 @@ int runClone(int argc, char** argv) {
   if (exitStatus) return *exitStatus;
   if (words.size() != 2 || words[1].empty())
     return usageError(kClone.name, "expected a SOURCE and a TARGET");
-  return reportingFailures(kClone.name, [&] { return clonePath(words[0], words[1], perFile), 0; });
+  const auto note = [](const std::string& line) { std::printf("cloned; %s\n", line.c_str()); };
+  return reportingFailures(kClone.name, [&] {
+    reportReleasedFiles(clonePath(words[0], words[1], perFile), note, warningsOf(kClone.name));
+    return 0;
+  });
 }
 
 constexpr const char* kCloneHelp = R"(Usage: tfs clone [--per-file] SOURCE TARGET

@@ -14,6 +14,7 @@
 #include "tfs/snapshot/schedule.h"
 #include "tfs/snapshot/snapshot_commands.h"
 #include "trainfs/protocol/changes.h"
+#include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -31,11 +32,17 @@ void runSnapshotCreate(const Folder& directory, const SnapshotRequest& request) 
     printJson({{"path", path},
                {"files", totals.files},
                {"bytes", totals.bytes},
-               {"consistent", totals.isConsistent}});
+               {"consistent", totals.isConsistent},
+               {"has_released_files", (totals.released & kHasReleasedFiles) != 0},
+               {"has_unversioned_files", (totals.released & kHasUnversionedFiles) != 0}});
   else
     std::printf("created %s: %s files, %s%s\n", printable(path).c_str(),
                 std::to_string(totals.files).c_str(), formatBytes(totals.bytes).c_str(),
                 totals.isConsistent ? "" : "; consistent only per file");
+  const auto note = [&](const std::string& line) {
+    if (!request.json) std::puts(line.c_str());
+  };
+  reportReleasedFiles(totals, note, warningsOf(kSnapshot.name));
 }
 
 void runSnapshotList(const Folder& directory, const SnapshotRequest& request) {
@@ -62,7 +69,7 @@ void runSnapshotDelete(const Folder& directory, const SnapshotRequest& request) 
 void runSnapshotRestore(const Folder& directory, const SnapshotRequest& request) {
   const uint64_t count =
       restoreSnapshot(directory, request.words[0], {request.words.begin() + 1, request.words.end()},
-                      request.removesOthers);
+                      request.removesOthers, warningsOf(kSnapshot.name));
   std::printf("restored %s entries\n", std::to_string(count).c_str());
 }
 
