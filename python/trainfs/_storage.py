@@ -18,6 +18,7 @@ from .volume import Volume
 
 # POSIX_FADV_WILLNEED reads no more than the mount's read-ahead size. The small steps get what the large ones have left.
 _ADVICE_STEPS = (1 << 20, 128 << 10)
+_RELEASED = "released=1"  # a line of the layout
 
 
 class Storage(Protocol):
@@ -38,6 +39,9 @@ class Storage(Protocol):
         """Starts to bring the range into the page cache, if there is one."""
 
     def scandir(self, path: str) -> Iterable[Any]: ...
+
+    def is_released(self, path: str) -> bool:
+        """True if any read of the file would first download all of it from a bucket."""
 
     def bytes_by_node(self, paths: Sequence[str]) -> list[tuple[int, dict[str, int]]]:
         """Returns the size of each file, and how much of it each node stores."""
@@ -67,6 +71,9 @@ class VolumeStorage:
 
     def scandir(self, path: str) -> Iterable[Any]:
         return self._volume.scandir(path)
+
+    def is_released(self, path: str) -> bool:
+        return _RELEASED in self._volume.get_layout(path).splitlines()
 
     def bytes_by_node(self, paths: Sequence[str]) -> list[tuple[int, dict[str, int]]]:
         found = []
@@ -124,6 +131,12 @@ class MountStorage:
     def scandir(self, path: str) -> Iterable[Any]:
         with os.scandir(path) as entries:
             return list(entries)
+
+    def is_released(self, path: str) -> bool:
+        try:
+            return _RELEASED in os.getxattr(path, "trainfs.layout").decode().splitlines()
+        except OSError:  # another file system
+            return False
 
     def bytes_by_node(self, paths: Sequence[str]) -> list[tuple[int, dict[str, int]]]:
         """Nothing is known without `tfs`, or on another file system."""

@@ -40,6 +40,7 @@ class _TokenFile(NamedTuple):
     mtime: int
     dtype: Any
     offset: int  # of the first token
+    is_checked: bool = True  # for a header
 
     @property
     def tokens(self) -> int:
@@ -74,8 +75,12 @@ class TokenDataset(ShardedDataset):
         if self.length < 1 or self.stride < 1 or (offset or 0) < 0:
             raise ValueError("length and stride must be at least 1, and offset at least 0")
         self._storage, path = open_storage(path, volume)
-        given = None if dtype is None else numpy.dtype(dtype)
-        self._files = [self._describe(each, given, offset) for each in self._list(path)]
+        self._given = None if dtype is None else numpy.dtype(dtype), offset
+        self._files: list[_TokenFile] = []
+        for each in self._list(path):
+            # Reading the start of each released file would download the corpus, so the first file stands for them.
+            needs_header = not self._files or self._files[0].kind == "NumPy" or each.endswith(".npy")
+            self._files.append(self._describe(each, *self._given, needs_header or not self._storage.is_released(each)))
         if len(kinds := {file.kind: file.path for file in self._files}) > 1:
             found = " and ".join(f"{kind} files such as {each}" for kind, each in kinds.items())
             raise ValueError(f"{path} has {found}; give one file, or keep each kind in its own directory")
@@ -118,9 +123,9 @@ class TokenDataset(ShardedDataset):
     def _bytes(self, file: Any, offset: int, length: int) -> bytes:
         return self._storage.read_ranges([(file, offset, length)])[0]
 
-    def _describe(self, path: str, given: Any, offset: int | None) -> _TokenFile:
+    def _describe(self, path: str, given: Any, offset: int | None, peeks: bool = True) -> _TokenFile:
         file = self._storage.open(path)
-        status, head = self._storage.status(file), self._bytes(file, 0, _NPY_HEADER_BYTES_MAX)
+        status, head = self._storage.status(file), self._bytes(file, 0, _NPY_HEADER_BYTES_MAX) if peeks else b""
         size = status.st_size
         if head.startswith(_NPY_MAGIC):
             kind, (dtype, start, end) = "NumPy", _npy_layout(path, head)
@@ -142,7 +147,7 @@ class TokenDataset(ShardedDataset):
             raise ValueError(f"{path} has {size} bytes, but its header or its .idx file says {end}")
         if size < start or (size - start) % dtype.itemsize:
             raise ValueError(f"{path} does not hold a whole number of {dtype} tokens; check dtype and offset")
-        return _TokenFile(path, kind, size, status.st_mtime_ns, dtype, start)
+        return _TokenFile(path, kind, size, status.st_mtime_ns, dtype, start, peeks)
 
     def _megatron_layout(self, path: str) -> tuple[Any, int, int] | None:
         """Returns the type, and where the tokens begin and end."""
@@ -172,6 +177,10 @@ class TokenDataset(ShardedDataset):
 
     def _open_shard(self, number: int) -> OpenShard:
         file, part = self._shards[number]
+        if not file.is_checked and self._describe(file.path, *self._given).kind != file.kind:
+            raise ValueError(
+                f"{file.path} is not a {file.kind} file like the others; keep each kind in its own directory"
+            )
         shard = _TokenShard([file.path], part, self._windows(file))
         shard.source, shard.files[0] = file, self._storage.open(file.path)
         return shard
