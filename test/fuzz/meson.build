@@ -39,6 +39,7 @@ fuzz_targets = {
   'handshake': auth,
   'backup': [backup, oss_control],
   'activity': [mds_server_dep, client_core_dep, manager_monitor_dep, tfs_dep],
+  'bucket_json': [library_dep, fuse_support_dep],
   'corpus_scan': [tfs_dep],
   'direct_access': [gateway_rules_dep, library_base_dep, tfs_dep],
 }
