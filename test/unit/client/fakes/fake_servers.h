@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "client/mds/mds_call.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/data_client.h"
 
@@ -63,7 +64,11 @@ class FakeMds final : public MdsClient {
   std::string data;  // on the MDT
   std::vector<FileLock> unlocked;
   uint64_t named = 0;  // the owner of the last lock that was asked for
+  std::function<void(std::unique_ptr<MdsCall>)> onCall;  // none: such calls are not supported
 
+  void call(std::unique_ptr<MdsCall> call) override {
+    onCall ? onCall(std::move(call)) : MdsClient::call(std::move(call));
+  }
   void start() override {}
   void stop() override {}
   std::optional<NoSession> waitForSession(std::chrono::milliseconds) override {
