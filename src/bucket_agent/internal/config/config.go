@@ -120,6 +120,9 @@ func decode(text []byte) (top map[string]any, err error) {
 	// The error leaves out the text of the line, which could be a misplaced secret.
 	if syntax, is := errors.AsType[*toml.DecodeError](err); is {
 		line, column := syntax.Position()
+		if strings.Contains(err.Error(), "U+00C2") || strings.Contains(err.Error(), "U+00A0") {
+			return nil, fmt.Errorf("line %d, column %d: unexpected character, such as a no-break space; type the line again", line, column)
+		}
 		return nil, fmt.Errorf("line %d, column %d: %s (in TOML, all but numbers, true and false needs straight quotes)",
 			line, column, strings.TrimPrefix(err.Error(), "toml: "))
 	}
