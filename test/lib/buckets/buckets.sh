@@ -87,6 +87,9 @@ await_bucket_server() {
   [ ! -e "$WORK/s3.ready" ] || return 0
   until_true 120 curl --silent --output /dev/null $s3_server
   until_true 120 "$TRAINFS_S3_HELPER" $s3_bucket request PUT "" "" </dev/null
+  # The first write creates the volumes, and concurrent ones can fail meanwhile.
+  until_true 120 "$TRAINFS_S3_HELPER" $s3_bucket put first "$WORK/s3.json"
+  "$TRAINFS_S3_HELPER" $s3_bucket request DELETE first ""
   touch "$WORK/s3.ready"
   [ -z "$bucket_versioning" ] || set_versioning Enabled
 }
