@@ -66,7 +66,7 @@ echo changed >>"$few/f000002"
 echo new >"$few/new"
 says 16 "'$few/f000002': it has changes" bucket release "$data/few"
 says 16 "^released 0 files (0 B), nothing to do for 4, 1 not in a bucket, 1 failed$" bucket release "$data/few"
-! "$tfs" bucket export "$few/new" || fail "an export has ignored the agent's configuration"
+says 30 "exports are off" bucket export "$few/new"
 exec {writer}>>"$few/new"
 says 16 "open for writing" bucket export "$few/new"
 exec {writer}>&-

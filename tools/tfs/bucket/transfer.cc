@@ -25,6 +25,7 @@ struct TransferStopped {};
 
 // A file whose layout cannot be read gets a task, which reports the error.
 bool needsBucketTask(rpc::bucket::TaskKind kind, const Result<Layout>& layout) {
+  if (kind == rpc::bucket::TaskKind::EXPORT) return true;  // a released file may have a new name
   if (layout.errnoOrZero() == ENODATA) return kind != rpc::bucket::TaskKind::RESTORE;
   return !layout || layout->released == (kind == rpc::bucket::TaskKind::RESTORE);
 }
@@ -49,7 +50,8 @@ bool planTransfer(rpc::bucket::TaskKind kind, const FileSet& set, const BucketOp
     if (!needsBucketTask(kind, layout)) return;
     const uint64_t bytes = file.status.st_size;
     transfer.plan(1, bytes);
-    if (layout && layout->released) need.add(*layout, *layout, {bytes, bytes});
+    if (layout && kind == rpc::bucket::TaskKind::RESTORE)
+      need.add(*layout, *layout, {bytes, bytes});
   };
   set.walk(survey, nullptr);
   if (const auto shortage = need.shortage(); !shortage.empty() && !options.forces)
