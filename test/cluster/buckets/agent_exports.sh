@@ -90,6 +90,7 @@ export_file large
 get_object large | cmp - large
 
 echo "-- with versioning"
+put_object unseen large
 set_versioning Enabled
 first=$(get_object new)
 export_file new
@@ -109,6 +110,7 @@ expect four get_object renamed
 
 delete_object old1
 "$tfs" bucket refresh "$data"
+cmp large "$data/unseen"
 expect overwritten cat "$data/old0"
 expect three cat "$data/new"
 expect ours cat "$data/theirs"
@@ -116,7 +118,7 @@ expect ours cat "$data/theirs"
 [ ! -e "$data/.trainfs-probe" ] || fail "the agent has imported its marker"
 s3_reset
 "$tfs" bucket refresh "$data"
-expect 0 s3_count head
+expect 0 s3_count head renamed
 cmp large "$data/large"
 expect 0 s3_count get
 expect 0 s3_count delete

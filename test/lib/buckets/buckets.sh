@@ -45,11 +45,11 @@
 #   s3_list_also KEY...            adds keys that SeaweedFS cannot store to each listing
 #   s3_clear                       removes all faults and those keys, and lets held requests go on. The delay stays.
 #
-# SeaweedFS 4.18 is ready after about 5 s. It has versioning, ListObjectVersions and delete markers. It honours If-Match on
+# SeaweedFS 4.18 is ready after about 5 s, and much later under load. It has versioning, ListObjectVersions and delete markers. It honours If-Match on
 # GET, and If-Match and If-None-Match on PUT and CompleteMultipartUpload. It differs from S3 in these ways:
 #   * It cannot store `a` beside `a/b`, and cleans up `a//b` and `a/../b`. Use s3_list_also.
 #   * It lists a folder's keys together, so `c/d` comes before `c.x`.
-#   * Its list of versions is not URL-encoded, and has no ETag for an empty object from before the versioning.
+#   * Its list of versions is not URL-encoded, and has a wrong ETag for an empty or large object from before the versioning.
 #   * A PUT with versioning costs several times as much.
 # shellcheck shell=bash disable=SC2154,SC2034
 # shellcheck source=test/lib/harness/snapshots.sh

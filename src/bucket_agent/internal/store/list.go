@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"trainfs/bucket_agent/internal/limit"
 )
@@ -118,7 +120,13 @@ func (l *Listing) versionsPage(ctx context.Context) ([]Object, error) {
 		return nil, err
 	}
 	objects := make([]Object, 0, len(page.Versions))
+	response, _ := middleware.GetRawResponse(page.ResultMetadata).(*smithyhttp.Response)
+	isSeaweedFS := response != nil && strings.HasPrefix(response.Header.Get("Server"), "SeaweedFS")
 	for _, each := range page.Versions {
+		// SeaweedFS 4.18 lists a large object from before the versioning with a wrong ETag. Without one, the caller uses Head.
+		if isSeaweedFS && plainVersion(each.VersionId) == "" && strings.Contains(plainETag(each.ETag), "-") {
+			each.ETag = nil
+		}
 		if aws.ToBool(each.IsLatest) {
 			objects = append(objects, Object{Key: decodedKey(each.Key, page.EncodingType), Version: plainVersion(each.VersionId),
 				ETag: plainETag(each.ETag), SizeBytes: aws.ToInt64(each.Size), Modified: aws.ToTime(each.LastModified)})
