@@ -21,9 +21,18 @@ uint16_t mdtFor(InodeId inode, rpc::bucket::Request::Reader request) {
   return named != client::kAnyMdt ? named : inode.birthMdt();
 }
 
+bool suitsReadOnlyVolume(rpc::bucket::Request::Reader request) {
+  using rpc::bucket::TaskKind;
+  if (!request.isSubmit()) return request.isState() || request.isStatus() || request.isScan();
+  const TaskKind kind = request.getSubmit().getKind();
+  return kind == TaskKind::RESTORE || kind == TaskKind::PROBE;
+}
+
 Task<client::BucketReply> sendBucketCall(Call& call, uint16_t mdt, InodeId inode,
                                          std::string request) {
   if (!call.client().knowsMdt(mdt)) co_return Errno(ENODEV);
+  if (!call.mayChange() && !suitsReadOnlyVolume(BucketMessage<rpc::bucket::Request>(request).get()))
+    co_return Errno(EROFS);
   auto replied = call.reply<client::BucketReply>();
   client::bucketCall(call.client().mds(), mdt, inode, call.identity(), std::move(request),
                      replied.callback());

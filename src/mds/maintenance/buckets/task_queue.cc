@@ -57,7 +57,7 @@ Result<TaskQueue::Position> TaskQueue::add(const Subject& subject, Urgency urgen
   const bool usesReserve = urgency == Urgency::kReader || !isForFile(subject.kind);
   if (tasks_.size() >= limits_.tasks + (usesReserve ? limits_.reserve : 0) ||
       bucket.tasks >= limits_.tasksPerBucket + (usesReserve ? limits_.reservePerBucket : 0) ||
-      (urgency == Urgency::kPrefetch && roomForPrefetches(subject.bucket) == 0))
+      (urgency == Urgency::kPrefetch && roomForPrefetches(subject.bucket, now) == 0))
     return Errno(EAGAIN);
   Task task{.id = nextId_++, .key = *keyOf(subject), .bucket = &bucket, .urgency = urgency};
   Line& line = lineOf(task);
@@ -117,10 +117,16 @@ bool TaskQueue::isOffered(const std::string& bucket, kj::TimePoint now) const {
              });
 }
 
-size_t TaskQueue::roomForPrefetches(const std::string& bucket) const {
+size_t TaskQueue::roomForPrefetches(const std::string& bucket, kj::TimePoint now) const {
   const auto found = buckets_.find(bucket);
+  if (found != buckets_.end() && now < found->second.prefetchesPausedUntil) return 0;
   const size_t queued = found == buckets_.end() ? 0 : found->second.ready[kPrefetches].size();
   return limits_.prefetchesPerBucket - std::min(queued, limits_.prefetchesPerBucket);
+}
+
+bool TaskQueue::has(const Subject& subject) const {
+  const auto key = keyOf(subject);
+  return key && tasks_.contains(*key);
 }
 
 // ---- for agents ----
@@ -252,6 +258,9 @@ void TaskQueue::retry(Position task, kj::TimePoint now) {
 void TaskQueue::endReported(Position task, Report report, kj::TimePoint now) {
   // An agent may drop a prefetch, which must not fail a caller that has come since.
   const bool wasPrefetch = task->details->takenAs == Urgency::kPrefetch;
+  // finish() ends a restore that has stored its data, so this one was dropped.
+  if (wasPrefetch && (report.error == 0 || report.error == ENOSPC))
+    task->bucket->prefetchesPausedUntil = now + kPrefetchPause;
   if (wasPrefetch && task->urgency != Urgency::kPrefetch) return takeBack(report.run);
   // The first two say only that the file is in use.
   const bool isExpected =

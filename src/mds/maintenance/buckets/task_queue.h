@@ -43,6 +43,8 @@ class TaskQueue {
   // A reader that has not asked for this long is gone.
   static constexpr kj::Duration kReaderTimeout = 15 * kj::SECONDS;
   static constexpr kj::Duration kOutcomeLifetime = 60 * kj::SECONDS;
+  // After an agent has dropped a prefetch because space is short.
+  static constexpr kj::Duration kPrefetchPause = 10 * kj::SECONDS;
   static constexpr kj::Duration kRetryDelayLeast = 250 * kj::MILLISECONDS;
   static constexpr kj::Duration kRetryDelayMost = 4 * kj::SECONDS;
 
@@ -113,7 +115,8 @@ class TaskQueue {
   void finish(const Subject& subject, std::string progress, kj::TimePoint now);
   // Also true while the queue is so new that agents may not have found it.
   bool isOffered(const std::string& bucket, kj::TimePoint now) const;
-  size_t roomForPrefetches(const std::string& bucket) const;
+  size_t roomForPrefetches(const std::string& bucket, kj::TimePoint now) const;
+  bool has(const Subject& subject) const;
 
   // ---- for agents ----
 
@@ -186,6 +189,7 @@ class TaskQueue {
     // After a retry only readers try the bucket for a while, instead of a million other tasks.
     kj::TimePoint pausedUntil = kj::origin<kj::TimePoint>();
     uint8_t pauses = 0;
+    kj::TimePoint prefetchesPausedUntil = kj::origin<kj::TimePoint>();
     uint64_t failures = 0;
     std::string lastFailure;
     kj::TimePoint failedAt = kj::origin<kj::TimePoint>();

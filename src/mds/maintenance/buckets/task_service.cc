@@ -134,7 +134,9 @@ void TaskService::noteRead(const BucketFile& file) {
 }
 
 kj::Promise<void> TaskService::runPrefetches() {
-  const auto roomIn = [this](const std::string& name) { return queue_.roomForPrefetches(name); };
+  const auto roomIn = [this](const std::string& name) {
+    return queue_.roomForPrefetches(name, now());
+  };
   for (;;) {
     while (!prefetches_.hasCredit()) co_await earned_.wait();
     const auto turn = prefetches_.nextTurn(roomIn, now());
@@ -147,9 +149,11 @@ kj::Promise<void> TaskService::runPrefetches() {
         spdlog::warn("cannot prefetch the files of directory {:#x}: {}", turn->scope.first.value,
                      words(exception));
       }
-      for (const InodeId file : step.files)
-        if (enqueue({TaskKind::kRestore, file, turn->walk.bucket}, TaskQueue::Urgency::kPrefetch))
+      for (const InodeId file : step.files) {
+        const Subject subject{TaskKind::kRestore, file, turn->walk.bucket};
+        if (!queue_.has(subject) && enqueue(subject, TaskQueue::Urgency::kPrefetch))
           statistics_.prefetches.add();
+      }
       prefetches_.endTurn(turn->scope, step);
     }
     co_await parts_.timer.afterDelay(turn ? kPrefetchPause : kPrefetchPauseWithoutRoom);

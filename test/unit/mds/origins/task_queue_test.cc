@@ -195,6 +195,8 @@ TEST_CASE("a dropped prefetch does not fail a reader that has come since", "[buc
   const auto taken = scene.take();
   const uint64_t task = scene.submit(restoreOf(2), Urgency::kReader);
   for (const auto& each : taken) REQUIRE(scene.report(each, Progress::kEnded, ENOSPC));
+  REQUIRE(scene.queue.roomForPrefetches("a", scene.now) == 0);
+  REQUIRE(scene.queue.roomForPrefetches("a", scene.now + TaskQueue::kPrefetchPause) > 0);
   const auto again = scene.take();
   REQUIRE(filesOf(again) == Files{2});
   REQUIRE(again[0].urgency == Urgency::kReader);
