@@ -1,6 +1,7 @@
 # tfs changelog: a follower sees what other processes do, in lfs' format; records stay until they are cleared, over
 # restarts and kills of the MDS; users come and go.
 . "$ROOT/test/cluster/lib.sh"
+. "$ROOT/test/lib/containers/own_mounts.sh" # Other tests mount file systems of the same name.
 short_form_without all # The deployed shape would slow the fast run down.
 cluster_without write-behind # It expects each record when its call returns.
 start_cluster 2
@@ -77,3 +78,13 @@ done
 code=0
 "$tfs" changelog nowhere-MDT0000 >/dev/null 2>said || code=$?
 [ $code = 19 ] || fail "an MDT of nothing: $code: $(cat said)"
+
+# The name of an MDT is enough, unless two mounted file systems have it.
+"$tfs" changelog --users trainfs-MDT0000 >/dev/null
+[ "$TRAINFS_FORM" = full ] || exit 0
+minicluster mount "$WORK/again"
+"$tfs" changelog --users trainfs-MDT0000 >/dev/null
+at_exit+=("$ROOT/tools/minicluster down $WORK/twin")
+TRAINFS_KEY_DIR=$WORK/no-keys env -u TRAINFS_KEY "$ROOT/tools/minicluster" up "$WORK/twin" --osts 1 --mount "$WORK/twin-mnt" >/dev/null
+! "$tfs" changelog_register trainfs-MDT0000 2>said || fail "one of two file systems was chosen"
+grep -q "twin-mnt are different file systems" said || fail "$(cat said)"

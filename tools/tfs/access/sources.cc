@@ -36,6 +36,11 @@ bool isSource(const std::string& word) {
   return colon != std::string::npos && word.find('/') == colon + 1;
 }
 
+bool isSameFileSystem(const Mount& one, const Mount& other) {
+  return one.fsname == other.fsname &&
+         std::ranges::find_first_of(one.servers, other.servers) != one.servers.end();
+}
+
 int forEachPlace(const char* command, const std::vector<std::string>& words,
                  const std::function<int(const Mount&)>& use) {
   if (words.empty() && trainfsMounts().empty())
@@ -56,10 +61,7 @@ int forEachSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use) {
   std::vector<Mount> distinct;
   int result = forEachPlace(command, words, [&](const Mount& mount) {
-    auto isSame = [&](const Mount& other) {
-      return other.fsname == mount.fsname &&
-             std::ranges::find_first_of(other.servers, mount.servers) != other.servers.end();
-    };
+    const auto isSame = [&](const Mount& other) { return isSameFileSystem(other, mount); };
     auto same = std::ranges::find_if(distinct, isSame);
     if (same == distinct.end())
       distinct.push_back(mount);

@@ -61,11 +61,19 @@ int findMdt(const Command& command, const std::string& word, ChangelogMdt& mdt) 
   }
   auto mounts = trainfsMounts();
   if (parseMdtName(word, fsname, mdt.index)) {
-    for (auto& mount : mounts)
-      if (mount.fsname == fsname) return findServersOfMdt(command, withPresentServers(mount), mdt);
-    return failure(command.name,
-                   "the file system of " + word + " is not mounted here; name it as HOST:/" + word,
-                   ENODEV);
+    std::erase_if(mounts, [&](const Mount& mount) { return mount.fsname != fsname; });
+    if (mounts.empty())
+      return failure(
+          command.name,
+          "the file system of " + word + " is not mounted here; name it as HOST:/" + word, ENODEV);
+    const Mount first = withPresentServers(mounts.front());
+    for (size_t i = 1; i < mounts.size(); ++i)
+      if (!isSameFileSystem(mounts[0], mounts[i]) &&
+          !isSameFileSystem(first, withPresentServers(mounts[i])))
+        return usageError(command.name, "the mounts at " + first.point + " and " + mounts[i].point +
+                                            " are different file systems named " + fsname +
+                                            "; name the MDT as HOST:/" + word);
+    return findServersOfMdt(command, first, mdt);
   }
   const Mount* mount = mountOf(mounts, word);
   if (mount == nullptr)
