@@ -177,9 +177,7 @@ int runMountCheck(std::vector<std::string> paths, std::chrono::seconds timeout, 
 // After the servers have passed. A mount that is hidden, or closed to this user, is no failure here.
 int checkMountsToo(std::vector<std::string> paths, std::chrono::seconds timeout) {
   if (paths.empty()) paths = expectedMountPoints(false);
-  std::erase_if(paths, [](const std::string& word) {  // HOST:/FSNAME
-    return !word.starts_with('/') && word.find(":/") != std::string::npos;
-  });
+  std::erase_if(paths, isSource);
   int status = 0;
   for (const auto& result : checkMounts(paths, timeout)) {
     const std::string outcome = result["outcome"];
