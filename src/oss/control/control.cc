@@ -11,6 +11,7 @@
 #include "oss/control/control_rpc.h"
 #include "protocol/hello.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/base/host_port.h"
 #include "trainfs/base/jitter.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
@@ -90,10 +91,11 @@ std::string hostOf(const std::string& node) {
   return place.host;
 }
 
-std::string portList(const std::vector<uint16_t>& ports) {
-  std::string list;
-  for (uint16_t port : ports) list += (list.empty() ? "" : ",") + std::to_string(port);
-  return list;
+std::string hostPortsText(const std::string& host, const std::vector<uint16_t>& ports) {
+  std::string text;
+  for (const uint16_t port : ports)
+    text += text.empty() ? hostPortText({host, port}) : "," + std::to_string(port);
+  return text;
 }
 
 }  // namespace
@@ -465,8 +467,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   links_.at(own.mdt).checks->clearCache();
   ost.grantEras[own.mdt].registered(response.getGrantEra());
   leaseOf(own).begin(endOfLease(own, sent));
-  const auto shown = host.find(':') == std::string::npos ? host : "[" + host + "]";
-  spdlog::info("serving {} on {}:{}{}", ost.name, shown, portList(config_.ports), ofMdt(own.mdt));
+  spdlog::info("serving {} on {}{}", ost.name, hostPortsText(host, config_.ports), ofMdt(own.mdt));
   co_return 0;
 }
 
