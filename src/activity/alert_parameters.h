@@ -19,6 +19,21 @@ inline bool isAlertParameter(const std::string& name) {
   return name.starts_with(kAlertParameterPrefix);
 }
 
+// In place of SEVERITY.KIND: the active manager's last alert to that receiver has failed.
+inline constexpr const char* kFailingRecord = "delivery.failing";
+
+// The label of the receiver, such as "slack 1". Empty for any other parameter.
+inline std::string failingReceiverOf(const std::string& name) {
+  if (!isAlertParameter(name)) return {};
+  std::string label = name.substr(kAlertParameterPrefix.size());
+  const size_t dot = label.find('.');
+  if (dot == std::string::npos || label.substr(dot + 1) != kFailingRecord) return {};
+  label.resize(dot);
+  if (const size_t number = label.find_first_of("0123456789"); number != std::string::npos)
+    label.insert(number, " ");
+  return label;
+}
+
 // What is wrong with setting it, or an empty string.
 inline std::string checkAlertParameter(const ClusterConfig& config, const std::string& name) {
   if (name.size() > kAlertParameterBytesMax || std::ranges::count(name, '.') != 3 ||

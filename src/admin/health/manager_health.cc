@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 #include <spdlog/fmt/ranges.h>
 
+#include "activity/alert_parameters.h"
 #include "admin/services/manager_client.h"
 #include "backup/snapshot_schedules.h"
 #include "backup/status.h"
@@ -40,9 +41,7 @@ ManagerWork workForManager(const ClusterConfig& config, bool isRebalancing) {
   return work;
 }
 
-}  // namespace
-
-CheckResult checkManager(const Mount& mount, const ClusterSurvey& survey) {
+CheckResult checkPresenceOfManager(const Mount& mount, const ClusterSurvey& survey) {
   const ClusterConfig& config = survey.status.config;
   const bool isNeeded = !workForManager(config, false).needs.empty();
   // Only MDT0 can tell whether the stored rebalance is still running.
@@ -65,6 +64,28 @@ CheckResult checkManager(const Mount& mount, const ClusterSurvey& survey) {
             .remedy = "on a node with the admin key: systemctl enable --now trainfs-manager@NAME; "
                       "if one was started, read its log: journalctl -u 'trainfs-manager@*'"}},
           {}};
+}
+
+}  // namespace
+
+HealthFinding undeliveredNotice(const std::string& receiver, const std::string& reason) {
+  return {
+      .severity = Severity::kNotice,
+      .kind = kUndeliveredKind,
+      .target = receiver,
+      .cause = "the last alert to it has failed" +
+               (reason.empty() ? "; the manager's log has the reason" : ": " + reason),
+      .effect = "problems are not announced there",
+      .remedy =
+          "check it with trainfs-manager --config=FILE --test-alerts; then restart the manager"};
+}
+
+CheckResult checkManager(const Mount& mount, const ClusterSurvey& survey) {
+  CheckResult result = checkPresenceOfManager(mount, survey);
+  for (const auto& parameter : survey.status.config.parameters)
+    if (const auto receiver = activity::failingReceiverOf(parameter.name); !receiver.empty())
+      result.findings.push_back(undeliveredNotice(receiver, ""));
+  return result;
 }
 
 }  // namespace trainfs::tfs

@@ -16,7 +16,6 @@
 namespace trainfs::manager {
 namespace {
 
-constexpr const char* kUndeliveredKind = "alerts_undelivered";
 constexpr std::chrono::seconds kStoreRetry{30}, kStoreWait{2};
 // An MDS of an older release decodes 1,024 parameters, of which others can take 913.
 constexpr size_t kRecordsMax = 96;
@@ -48,15 +47,14 @@ Alert::Findings findingsFor(const AlertReceiver& receiver, Alert::Findings findi
   std::erase_if(findings, [&](const auto& finding) {
     return (receiver.kind == AlertReceiver::Kind::kPagerDuty &&
             finding.severity == tfs::Severity::kNotice) ||
-           (finding.kind == kUndeliveredKind && finding.target == receiver.label);
+           (finding.kind == tfs::kUndeliveredKind && finding.target == receiver.label);
   });
   return findings;
 }
 
-std::map<std::string, std::optional<uint64_t>> changesOf(const AlertReceiver& receiver,
-                                                         const AlertRecord& stored,
-                                                         const AlertRecord& wanted) {
-  std::map<std::string, std::optional<uint64_t>> changes;
+AlertSender::Changes changesOf(const AlertReceiver& receiver, const AlertRecord& stored,
+                               const AlertRecord& wanted) {
+  AlertSender::Changes changes;
   const std::string prefix = recordPrefixOf(receiver);
   for (const auto& [incident, digest] : stored)
     if (!wanted.contains(incident)) changes[prefix + incident] = std::nullopt;
@@ -67,8 +65,7 @@ std::map<std::string, std::optional<uint64_t>> changesOf(const AlertReceiver& re
 }
 
 // Removals come first, because they make room. Returns why it has failed.
-std::string writeRecords(const tfs::Mount& mount,
-                         const std::map<std::string, std::optional<uint64_t>>& changes) {
+std::string writeRecords(const tfs::Mount& mount, const AlertSender::Changes& changes) {
   const ServerProcess::KjLog kjLog;
   try {
     for (const bool isRemoval : {true, false})
@@ -117,10 +114,15 @@ void AlertSender::observe(const tfs::Mount& mount, const tfs::HealthReport& repo
   for (const auto& channel : channels_) {
     const AlertReceiver& receiver = channel->receiver();
     const auto stored = isOutage ? std::nullopt : std::optional(recordIn(status.config, receiver));
-    const auto wanted = channel->observe(
+    auto wanted = channel->observe(
         receiver.isGeneric() ? report.findings : findingsFor(receiver, lasting), isStandby, stored);
+    if (!channel->status().failure.empty()) wanted[activity::kFailingRecord] = 1;
     if (stored) changes.merge(changesOf(receiver, *stored, wanted));
   }
+  // Otherwise `tfs health` would go on naming a receiver that the operator has taken out.
+  for (const auto& parameter : status.config.parameters)
+    if (!activity::failingReceiverOf(parameter.name).empty() && !isOwnRecord(parameter.name))
+      changes[parameter.name] = std::nullopt;
   lastAsSender_.reset();
   if (!isStandby && !isOutage && hasReceivers()) lastAsSender_ = Check{mount, status.config};
   if (!isStandby && !changes.empty()) store(mount, status.config, std::move(changes));
@@ -146,16 +148,19 @@ void AlertSender::store(const tfs::Mount& mount, const ClusterConfig& config, Ch
   // Another manager may still have these receivers, so their records go only if room is short.
   if (names.size() > kRecordsMax / 2)
     for (const auto& name : names)
-      if (std::ranges::none_of(channels_, [&](const auto& channel) {
-            return name.starts_with(recordPrefixOf(channel->receiver()));
-          }))
-        changes[name] = std::nullopt;
+      if (!isOwnRecord(name)) changes[name] = std::nullopt;
   size_t count = names.size();
   std::erase_if(changes, [&](const auto& change) {
     return change.second && !names.contains(change.first) && ++count > kRecordsMax;
   });
   storing_ = std::async(std::launch::async, writeRecords, mount, std::move(changes));
   storing_.wait_for(kStoreWait);
+}
+
+bool AlertSender::isOwnRecord(const std::string& name) const {
+  return std::ranges::any_of(channels_, [&](const auto& channel) {
+    return name.starts_with(recordPrefixOf(channel->receiver()));
+  });
 }
 
 bool AlertSender::isIdle(std::chrono::milliseconds wait) const {
@@ -169,11 +174,7 @@ Alert::Findings AlertSender::failures() const {
     if (failure.empty()) continue;
     if (channel->receiver().kind == AlertReceiver::Kind::kCommand)
       failure.resize(std::min(failure.find(':'), failure.size()));
-    notices.push_back({tfs::Severity::kNotice, kUndeliveredKind, channel->receiver().label,
-                       "the last alert to it has failed: " + failure,
-                       "problems are not announced there",
-                       "check it with trainfs-manager --config=FILE --test-alerts; then restart "
-                       "the manager"});
+    notices.push_back(tfs::undeliveredNotice(channel->receiver().label, failure));
   }
   return notices;
 }

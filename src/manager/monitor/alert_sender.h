@@ -21,6 +21,9 @@ namespace trainfs::manager {
 
 class AlertSender {
  public:
+  // Parameters by name. One without a value is to be removed.
+  using Changes = std::map<std::string, std::optional<uint64_t>>;
+
   // Throws std::runtime_error if it cannot start.
   AlertSender(const AlertConfig& config, const std::string& fsname, const std::string& manager);
 
@@ -36,9 +39,8 @@ class AlertSender {
   bool isIdle(std::chrono::milliseconds wait) const;
 
  private:
-  // Parameters by name. One without a value is to be removed.
-  using Changes = std::map<std::string, std::optional<uint64_t>>;
   void store(const tfs::Mount& mount, const ClusterConfig& config, Changes changes);
+  bool isOwnRecord(const std::string& name) const;
 
   struct Check {
     tfs::Mount mount;

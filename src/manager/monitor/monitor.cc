@@ -194,7 +194,7 @@ class Monitor::Impl {
 
   Milliseconds checkHealth() {
     const tfs::Mount mount = present();
-    // This process is a manager, also before MDT0 has heard of it.
+    // This process is a manager, also before MDT0 has heard of it, and knows its own failed alerts.
     const tfs::HealthChecks checks{
         .probe = [this](const auto& status) { return probe(status); },
         .clocks = [this](const auto& at, const auto& survey) { return checkClocks(at, survey); },

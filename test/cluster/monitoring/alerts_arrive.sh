@@ -46,6 +46,10 @@ all_have() { # KINDS_IN_ALERTMANAGER INCIDENTS_IN_PAGERDUTY
   expect_soon "$1" firing
   expect_soon "$2" sh -c "sed 's|trainfs/site/||' '$inbox/open' | paste -sd' '"
 }
+undelivered() {
+  pick "','.join(f['target'] for f in j[0]['findings'] if f['kind'] == 'alerts_undelivered')" sh -c "'$tfs' health --json '$mnt'; true"
+}
+is_undelivered() { [[ $(undelivered) == *"$1"* ]]; }
 checked() { pick "j['checked']" fetch "$(url_of "$1" "the web page")/status.json"; }
 has_checked_since() { [ "$(checked "$1")" != "$2" ]; }
 # Then the manager has also recorded what it has delivered.
@@ -68,6 +72,8 @@ all_have ost_down degraded.ost_down
 expect_soon 1 said 'degraded: trainfs-OST0001'
 until_true 60 grep -q 'slack 2 has refused an alert, which is not retried: HTTP status 404' first.log
 expect_soon 1 said 'notice: slack 2: the last alert to it has failed'
+until_true 60 is_undelivered "slack 2"
+! is_undelivered "slack 1" || fail "tfs health blames a receiver that works"
 fetch "$(url_of first metrics)/metrics" >metrics.txt
 grep -qF 'trainfs_manager_alerts_failing{destination="slack 2"} 1' metrics.txt || fail "$(grep alert metrics.txt)"
 grep -qF 'trainfs_manager_alerts_failing{destination="slack 1"} 0' metrics.txt || fail "$(grep alert metrics.txt)"
@@ -93,6 +99,7 @@ start_manager second "${good[@]}"
 start_manager third "${good[@]}"
 await_checks second
 all_have ost_down degraded.ost_down
+expect_soon "" undelivered
 
 echo "-- an outage of the MDS resolves nothing"
 expect degraded cat commands
