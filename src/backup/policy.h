@@ -34,6 +34,7 @@ struct BackupClass {
 
 struct Policy {
   std::string source;
+  std::string mountSource;  // the same directory as HOST:/FSNAME[/PATH]; may be empty
   std::vector<std::string> exclude;
   uint64_t deltas = 0;                     // how many follow each full backup
   uint64_t proveEverySeconds = 24 * 3600;  // 0: never

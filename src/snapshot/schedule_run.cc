@@ -19,9 +19,13 @@ constexpr const char* kScheduleLocksName = ".schedules";
 
 class ScheduleRun {
  public:
-  ScheduleRun(const Mount& fileSystem, InodeId directory, bool onlyDue,
+  ScheduleRun(const Mount& fileSystem, InodeId directory, std::string shownAs, bool onlyDue,
               const std::function<void(const std::string&)>& report)
-      : fileSystem_(fileSystem), directory_(directory), onlyDue_(onlyDue), report_(report) {}
+      : fileSystem_(fileSystem),
+        directory_(directory),
+        shownAs_(std::move(shownAs)),
+        onlyDue_(onlyDue),
+        report_(report) {}
 
   void run() const {
     if (!isWanted()) return;
@@ -58,7 +62,7 @@ class ScheduleRun {
     if (!lock) return false;
     if (!isWanted()) return true;  // another run may have ended meanwhile
     const uint64_t begun = secondsNow();
-    protect(openByInode(root, directory_));
+    protect(openByInode(root, directory_, shownAs_));
     const auto refusal = record(backup::ScheduleField::kGood, begun);
     if (refusal && storedSchedule())
       throw Failure(refusal.code, "cannot record the status of the schedule: " + refusal.message);
@@ -99,6 +103,7 @@ class ScheduleRun {
 
   const Mount& fileSystem_;
   const InodeId directory_;
+  const std::string shownAs_;
   const bool onlyDue_;
   const std::function<void(const std::string&)>& report_;
   const int64_t clockCorrection_ = askClockCorrection(fileSystem_);
@@ -114,9 +119,9 @@ ClusterConfig fetchScheduleConfig(const Mount& fileSystem) {
   return std::move(status.config);
 }
 
-void runSchedule(const Mount& fileSystem, InodeId directory, bool onlyDue,
-                 const std::function<void(const std::string&)>& report) {
-  ScheduleRun(fileSystem, directory, onlyDue, report).run();
+void runSchedule(const Mount& fileSystem, InodeId directory, const std::string& shownAs,
+                 bool onlyDue, const std::function<void(const std::string&)>& report) {
+  ScheduleRun(fileSystem, directory, shownAs, onlyDue, report).run();
 }
 
 }  // namespace trainfs::tfs

@@ -15,8 +15,8 @@ namespace trainfs::tfs {
 ClusterConfig fetchScheduleConfig(const Mount& fileSystem);
 
 // With `onlyDue`, it is no error if the schedule is not due, is gone, or is being run already.
-// `report` gets a line for each thing that has been done.
-void runSchedule(const Mount& fileSystem, InodeId directory, bool onlyDue,
-                 const std::function<void(const std::string&)>& report);
+// `report` gets a line for each thing that has been done. `shownAs` is for openByInode().
+void runSchedule(const Mount& fileSystem, InodeId directory, const std::string& shownAs,
+                 bool onlyDue, const std::function<void(const std::string&)>& report);
 
 }  // namespace trainfs::tfs

@@ -29,6 +29,13 @@ std::chrono::nanoseconds agreedTime(const Mount& mount, const Warn& warn) {
   return std::chrono::system_clock::now().time_since_epoch() + correction;
 }
 
+std::optional<Mount> findSourceMount(const backup::Policy& policy) {
+  const auto mounts = trainfsMounts();
+  if (const Mount* mount = mountOf(mounts, policy.source)) return *mount;
+  if (policy.mountSource.empty()) return std::nullopt;
+  return mountFrom(policy.mountSource);
+}
+
 Failure askFileSystemUuid(const Mount& mount, std::string& uuid) {
   return callLeader(mount, [&](MdsConnection& mds) {
     uuid = mds.identity().uuid;
@@ -285,16 +292,17 @@ Repository openChosen(const backup::Policy& policy, const BackupScope& scope) {
 }
 
 std::string fileSystemOf(const backup::Policy& policy) {
-  const auto mounts = trainfsMounts();
-  const Mount* mount = mountOf(mounts, policy.source);
+  const auto mount = findSourceMount(policy);
   std::string uuid;
-  return mount == nullptr || askFileSystemUuid(*mount, uuid) ? "" : uuid;
+  return !mount || askFileSystemUuid(*mount, uuid) ? "" : uuid;
 }
 
 Mount mountOfBackupSource(const backup::Policy& policy) {
-  const auto mounts = trainfsMounts();
-  const Mount* mount = mountOf(mounts, policy.source);
-  if (mount == nullptr) throw Failure(ENOTTY, policy.source + " is not on a trainfs mount");
+  const auto mount = findSourceMount(policy);
+  if (!mount)
+    throw Failure(
+        ENOTTY,
+        policy.source + " is not on a trainfs mount; mount it, or add mount-source to the policy");
   return *mount;
 }
 

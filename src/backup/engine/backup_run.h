@@ -25,8 +25,8 @@ bool isChosen(const std::vector<std::string>& chosen, const std::string& name);
 // The destination that the scope names, or the first.
 Repository openChosen(const backup::Policy& policy, const BackupScope& scope);
 
-// The UUID of the source's file system. Empty: it is not mounted, or its MDS does not reply in
-// time.
+// The UUID of the source's file system. Empty: it has neither a mount nor a mount-source, or its
+// MDS does not reply in time.
 std::string fileSystemOf(const backup::Policy& policy);
 Mount mountOfBackupSource(const backup::Policy& policy);
 // Root's directory for the locks and the state of backups.

@@ -14,6 +14,7 @@
 #include "snapshot/entries.h"
 #include "tfs/access/manager_warning.h"
 #include "tfs/backup/backup_commands.h"
+#include "tfs/backup/backup_mounts.h"
 #include "tfs/backup/backup_options.h"
 #include "tfs/backup/restore_verbs.h"
 #include "tfs/backup/stored_backups.h"
@@ -82,6 +83,7 @@ int runBackupPlan(const backup::Policy& policy, const BackupRequest& request) {
   for (const auto& each : policy.classes) add(each);
   add(policy.checkpoint);
   printBackupResult(request, all, rows, "lrrlll");
+  checkMountSource(policy);
   warnOfUnscheduledBackups(policy);
   return 0;
 }
@@ -179,7 +181,11 @@ int runBackup(int argc, char** argv) {
     return usageError(kBackup.name, request.verb + " takes no path; the policy names the source");
   if (request.verb == "restore" && request.target.empty())
     return usageError(kBackup.name, "restore needs --to DIR, a new or empty directory");
-  return reportingFailures(kBackup.name, [&] { return verb.run(loadPolicy(request), request); });
+  return reportingFailures(kBackup.name, [&] {
+    auto policy = loadPolicy(request);
+    mountBackupSource(policy, request);
+    return verb.run(policy, request);
+  });
 }
 
 constexpr const char* kBackupHelp = R"(Usage: tfs backup plan [--json]
@@ -207,13 +213,17 @@ Backs up a file system by a policy, from clones, into restic repositories.
   -d, --destination, --from NAME
                            only this destination; restore uses the first by default
   -t, --time TIME          the last backups until then: '2026-03-01 14:00', or 3d for so long ago
-      --to DIR             where to restore
+      --to DIR             where to restore; also HOST[,HOST...]:/FSNAME/PATH
       --partial            restore what is intact, list what is missing, and exit with 117
       --settings           also restore projects, chattr flags and quota limits
       --file-system UUID   restore the backups of this file system; a prefix is enough
       --due                run only what the schedule asks for
       --quick              verify only the structure
       --json               print the result of plan, run, list or prove as JSON
+
+On a node without a mount, the policy needs mount-source = "HOST[,HOST...]:/FSNAME[/PATH]". The
+command then makes a private mount, which needs root and /dev/fuse. `list`, `verify` and a restore
+to another kind of file system also work without those.
 
 Example:
   tfs backup restore --time 2d --to /mnt/trainfs/restored runs/7/checkpoints/step-900.pt

@@ -65,7 +65,9 @@ int restoreMdts(const BackupRequest& request) {
         !wrong.empty() || targets[i].kind != Target::Kind::kMdt)
       throw Failure(EINVAL, (wrong.empty() ? request.words[i] + " is an OST" : wrong) +
                                 "; format a target with mkfs.trainfs --mdt --replica first");
-  const Repository repository = openChosen(loadPolicy(request), request);
+  auto policy = loadPolicy(request);
+  policy.mountSource.clear();  // its MDS is lost
+  const Repository repository = openChosen(policy, request);
   const auto [checkpoint, doubt] = chooseCheckpoint(repository.name(), repository.backups(),
                                                     request.fileSystem, request.seconds);
   if (!doubt.empty()) std::fprintf(stderr, "tfs recover: %s\n", doubt.c_str());

@@ -8,7 +8,9 @@
 #include "admin/output/sizes.h"
 #include "backup/engine/restore/backup_proof.h"
 #include "backup/engine/restore/backup_restore.h"
+#include "tfs/access/unmounted.h"
 #include "tfs/backup/backup_commands.h"
+#include "tfs/backup/backup_mounts.h"
 
 namespace trainfs::tfs {
 
@@ -27,11 +29,23 @@ int runBackupRestore(const backup::Policy& policy, const BackupRequest& request)
                   " entries did not get their layouts; create the pools and nodes that they "
                   "need, and use `tfs migrate`");
   };
-  const RestoreOptions options{.paths = request.words,
-                               .into = request.target,
-                               .allowsPartial = request.partial,
-                               .withSettings = request.settings};
-  restoreBackup(policy, request, options, warningsOf(kBackup.name), done);
+  const bool isUnmounted = namesUnmountedFile(request.target);
+  const RestoreOptions options{
+      .paths = request.words,
+      .into = isUnmounted ? mountRestoreTarget(request.target) : request.target,
+      .allowsPartial = request.partial,
+      .withSettings = request.settings};
+  const auto asNamed = [&](std::string message) {
+    const size_t at = isUnmounted ? message.find(options.into) : std::string::npos;
+    if (at != std::string::npos) message.erase(at, 1);
+    return message;
+  };
+  const auto warn = [&](const std::string& message) { warning(kBackup.name, asNamed(message)); };
+  try {
+    restoreBackup(policy, request, options, warn, done);
+  } catch (const Failure& error) {
+    throw Failure(error.code, asNamed(error.message));
+  }
   return 0;
 }
 

@@ -231,7 +231,8 @@ int removeSnapshotSchedule(const ScheduleRequest& request) {
 
 int runSnapshotSchedule(const ScheduleRequest& request) {
   return withScheduledDirectory(request, "run", [&](const Mount& mount, InodeId directory) {
-    runSchedule(mount, directory, request.onlyDue,
+    const bool isNamed = !request.fid && namesUnmountedFile(request.words[0]);
+    runSchedule(mount, directory, isNamed ? request.words[0] : "", request.onlyDue,
                 [](const std::string& line) { std::puts(printable(line).c_str()); });
   });
 }

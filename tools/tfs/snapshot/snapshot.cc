@@ -7,8 +7,10 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
+#include "snapshot/private_mount.h"
 #include "snapshot/snapshots.h"
 #include "snapshot/tree_compare.h"
+#include "tfs/access/unmounted.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/cli/input_text.h"
 #include "tfs/snapshot/schedule.h"
@@ -113,6 +115,22 @@ std::string checkSnapshotOptions(const ParsedOptions& parsed, const std::string&
   return "";
 }
 
+Folder openSnapshotSubject(const std::string& word) {
+  if (!namesUnmountedFile(word)) {
+    Folder directory(word);
+    requireTrainfs(directory);
+    return directory;
+  }
+  // The session ends before the mount is made.
+  const auto [fileSystem, file] = [&] {
+    UnmountedFiles files;
+    const auto found = files.open(word);
+    return std::pair(found.fileSystem, found.file);
+  }();
+  if (!S_ISDIR(file.mode)) failAt("open", word, ENOTDIR);
+  return openByInode(mountPrivately(fileSystem), file.inode, word);
+}
+
 int runSnapshot(int argc, char** argv) {
   SnapshotRequest request;
   ScheduleRequest schedule;
@@ -145,11 +163,8 @@ int runSnapshot(int argc, char** argv) {
   if (name != "create")  // a shell completes the name of a snapshot with a slash
     for (auto& word : request.words)
       if (word.size() > 1 && word.ends_with('/')) word.pop_back();
-  return reportingFailures(kSnapshot.name, [&] {
-    const Folder directory(words[1]);
-    requireTrainfs(directory);
-    return verb.run(directory, request), 0;
-  });
+  return reportingFailures(kSnapshot.name,
+                           [&] { return verb.run(openSnapshotSubject(words[1]), request), 0; });
 }
 
 constexpr const char* kSnapshotHelp = R"(Usage: tfs snapshot create [--per-file] [--json] DIR NAME
@@ -172,7 +187,8 @@ read it at DIR/.snapshots/NAME, which listings do not show. Root and the owner o
   unschedule  removes a schedule; its snapshots stay
   run         runs a schedule now
 
-For `schedule` and `unschedule`, DIR may be HOST[,HOST...]:/FSNAME/PATH, which needs no mount.
+On a node without a mount, give DIR as HOST[,HOST...]:/FSNAME/PATH. Except for `schedule` and
+`unschedule`, the command then makes a private mount, which needs root and /dev/fuse.
 
   --per-file    create succeeds even if the tree keeps changing; each file is still consistent
   --delete      restore also removes what was added
