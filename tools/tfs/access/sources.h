@@ -18,7 +18,7 @@ int forEachMount(const char* command, const std::vector<std::string>& paths,
 // True for HOST[,HOST...]:/FSNAME[/DIRECTORY], and for mistakes that look like it.
 bool isSource(const std::string& word);
 
-// True if they have the same name, and a server in common.
+// Two file systems can have the same name, but not at the same server.
 bool isSameFileSystem(const Mount& one, const Mount& other);
 
 // As forEachMount(), but each word may also be a source, which needs no mount.

@@ -12,6 +12,7 @@
 #include "admin/services/activity_client.h"
 #include "admin/services/manager_client.h"
 #include "admin/services/server_stats.h"
+#include "tfs/access/sources.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -92,14 +93,6 @@ void locateFiles(Observation& seen) {
     if (!here) seen.filesElsewhere[file.inode.value] = file.path;
     file.path = here.value_or(displayPath(seen.mount, file));
   }
-}
-
-// Two file systems can have the same name, but not at the same server.
-bool isSameFileSystem(const Mount& one, const Mount& other) {
-  return one.fsname == other.fsname &&
-         std::ranges::find_first_of(one.servers, other.servers, [](const auto& a, const auto& b) {
-           return a.host == b.host && a.port == b.port;
-         }) != one.servers.end();
 }
 
 bool isMountedReadOnly(const Mount& mount, const std::vector<MountLine>& lines) {
