@@ -1,6 +1,7 @@
 # Each command and subcommand of tfs either works here, with the admin key and no mount, or tfs(1) lists it as needing a mount.
-# The commands run as a user who cannot mount. A new command fails this test until it is in one of the two places.
-# The short form checks that, and runs only the commands for quotas and projects.
+# The commands run as a user who cannot mount, except those that make a private mount. backups_need_no_mount.sh has tfs backup.
+# A new command fails this test until it is in one of the two places.
+# The short form checks that, and runs only the commands for quotas, projects and snapshots.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all # The commands name its targets.
@@ -13,7 +14,8 @@ for command in $commands; do
   ! grep -qx "$command" "$WORK/listed" || continue
   for verb in "" $("$tfs" help "$command" | sed -nE "s/^(Usage:|      ) tfs $command ([a-z]+)( .*|$)/\2/p"); do
     grep -qx "$command $verb" "$WORK/listed" ||
-      grep -qE "(admin|(says|declines) ([^ ]+|\"[^\"]*\")) $command $verb" "${BASH_SOURCE[0]}" ||
+      grep -qE "(admin|(says|declines) ([^ ]+|\"[^\"]*\")) $command $verb" "${BASH_SOURCE[0]}" \
+        "$ROOT/test/cluster/backup/backups_need_no_mount.sh" ||
       fail "tfs $command $verb: run it below without a mount, or list it in tfs(1) as needing one"
   done
 done
@@ -70,7 +72,28 @@ expect "$fid" admin path2fid "$fs/tree/far/7"
 expect "$fs/tree/far/7" admin fid2path "$fs" "$fid"
 refused 1 "only root" user_tfs --key node.key fid2path "$fs" "$fid"
 
+# ---- snapshots, on a private mount ----
+root_admin() { "$tfs" "$@"; }
+expect "created $fs/tree/link/.snapshots/second: 1 files, 0 B" root_admin snapshot create "$fs/tree/link" second
+declines "needs root with CAP_SYS_ADMIN, and /dev/fuse" snapshot list "$fs/tree/sub"
+
 [ "$TRAINFS_FORM" = full ] || exit 0
+
+expect 2 grep -c complete <(root_admin snapshot list "$fs/tree/sub")
+root_admin snapshot create "$fs/tree" whole >/dev/null
+minicluster start client0
+rm "$mnt/tree/sub/file"
+minicluster stop client0
+expect "- sub/file" root_admin snapshot diff "$fs/tree" whole
+expect "restored 1 entries" root_admin snapshot restore "$fs/tree/sub" second file
+expect "" root_admin snapshot diff "$fs/tree/sub" second
+root_admin snapshot delete "$fs/tree" whole
+refused 2 "$fs/tree has no snapshot 'whole'" root_admin snapshot delete "$fs/tree" whole
+refused 20 "Not a directory" root_admin snapshot list "$fs/tree/sub/file"
+refused 22 "holds snapshots" root_admin snapshot create "$fs/tree/sub/.snapshots" third
+admin snapshot schedule "$fs/tree/far" --every 1h --keep 2 &>/dev/null
+expect 1 grep -c "^created $fs/tree/far/.snapshots/auto" <(root_admin snapshot run "$fs/tree/far")
+admin snapshot unschedule "$fs/tree/far"
 
 # ---- servers ----
 admin doctor -d 2 --json "$fs" >"$WORK/doctor" &
