@@ -21,6 +21,9 @@
         step: unmount
       any_errors_fatal: true
 
+    - name: Confirm the lock
+      ansible.builtin.import_tasks: tasks/lock.yml
+
     - name: Drain and remove the OSTs, and remove the replicas
       trainfs.cluster.admin:
         step: withdraw
@@ -30,6 +33,9 @@
     - name: Stop the servers, and remove the keys
       trainfs.cluster.host:
         step: retire
+
+    - name: Unlock
+      ansible.builtin.import_tasks: tasks/unlock.yml
 
     - name: Check redundancy again
       trainfs.cluster.admin:

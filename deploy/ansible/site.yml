@@ -76,6 +76,9 @@
       trainfs.cluster.host:
         step: mount
 
+    - name: Unlock
+      ansible.builtin.import_tasks: tasks/unlock.yml
+
     - name: Wait for health
       trainfs.cluster.admin:
         step: verify

@@ -15,6 +15,7 @@
         step: precheck
       delegate_to: "{{ tfs_plan.admin }}"
       run_once: true
+      register: tfs_checked
 
     - name: Prepare
       ansible.builtin.include_tasks: tasks/prepare.yml
@@ -46,12 +47,16 @@
         step: verify
       delegate_to: "{{ tfs_plan.admin }}"
       run_once: true
+      register: tfs_checked
 
     - name: Raise the feature level, if that was asked for
       trainfs.cluster.admin:
         step: level
       delegate_to: "{{ tfs_plan.admin }}"
       run_once: true
+
+    - name: Unlock
+      ansible.builtin.import_tasks: tasks/unlock.yml
 
     - name: Conclude
       trainfs.cluster.conclude:

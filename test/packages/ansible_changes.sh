@@ -8,9 +8,34 @@ build_packages debs
 prepare_control "$packages"
 example_cluster "$packages"
 
+echo "-- wrong settings are named before anything is installed"
+cp "$inventory" "$WORK/good.yml"
+edit -e 's|store3: {|&trainfs_oss_config: {workres: 1}, |' -e 's|^    gpu.*|& {trainfs_mount_options: cahce}|'
+play_fails site.yml
+play_said "Nothing has been changed" "store3: trainfs_oss_config:" workres "gpu1, gpu2: trainfs_mount_options:"
+for name in store3 gpu1; do expect "" on $name find /usr/sbin /var/tmp -maxdepth 1 -name '*trainfs*' ! -path "$WORK"; done
+
+echo "-- or before anything is formatted, if the unpacked programs cannot run"
+edit 's| {trainfs_mount_options.*||'
+on store3 mount -o remount,bind,noexec /var/tmp
+play_fails site.yml
+play_said "checked only after the installation" "no disk has been formatted" "store3: trainfs_oss_config:"
+for name in store{1..3}; do on "$name" cmp --bytes=1M /dev/vdb /dev/zero; done
+on store3 mount -o remount,bind,exec /var/tmp
+cp "$WORK/good.yml" "$inventory"
+
+echo "-- only the operator can take the lock from a run whose end cannot be seen"
+cut_power control
+boot_host control
+play_fails site.yml
+holder=$(lock_field id)
+play_said "the cluster is locked by site.yml of root@control" "-e trainfs_unlock=$holder"
+changed_nothing
+
 echo "-- a client whose mount would hide files fails alone"
 on gpu2 install -D /dev/null /mnt/trainfs/local
-play_fails site.yml
+play_fails site.yml -e "trainfs_unlock=$holder"
+expect True lock_field released
 play_said "/mnt/trainfs is not empty" "1 of 5 hosts have failed or were unreachable: gpu2"
 on gpu2 rm /mnt/trainfs/local
 write_data gpu1
@@ -51,12 +76,15 @@ play_said "the copies are on 3 racks, and 2 would be left" "2 of 3 replicas" "on
 changed_nothing
 edit -e 's|^    store\[1:3\]:|    store[1:4]:|' -e 's|^    gpu.*|&\n    store3:|'
 play site.yml
+break_ost store3 /dev/vde
+rebuild_elsewhere 7
 play retire.yml -e trainfs_retire=store3
+play_said "OST 7 has failed, but no data depends on it"
 expect "0:store1 1:store1 2:store2 3:store2 6:store4" osts
 expect "" on store3 sh -c 'ls /etc/trainfs | grep -v example; grep -E "/mnt/trainfs|/run/trainfs-targets" /etc/fstab /proc/mounts; pgrep trainfs; true'
 data_is_intact gpu2
 play_fails site.yml
-play_said "holds trainfs-OST0007, which has been removed" "this host is not a replica"
+play_said "holds trainfs-OST0004, which has been removed" "this host is not a replica"
 edit -e 's|^    store\[1:4\]:|    store[1:2]:\n    store4:|' -e '/store3/d'
 source=store1,store2,store4:/trainfs
 
@@ -91,9 +119,17 @@ expect trai-OST000a on store5 blkid -p -o value -s LABEL /dev/vdb
 play site.yml
 expect "0:store1 1:store1 2:store2 3:store2 6:store4 8:store4 9:store4 11:store5" osts
 
-echo "-- a dead host retires"
+echo "-- a dead host retires, but not while a file depends on it"
+on gpu1 sh -ec 'cd /mnt/trainfs; tfs setstripe --copies 1 -i 11 alone; echo data >alone; sync alone'
 switch_off store5
+is_down() { grep -q ost_down <(on store1 tfs health --json $source); }
+until_true 60 is_down
+rebuild_elsewhere 11
+play_fails retire.yml -e trainfs_retire=store5 -e trainfs_wait_seconds=3
+play_said "trainfs-OST000b has failed, and still has 1 files with one copy" "tfs ost lost 11"
+changed_nothing
 until_true 60 on store1 tfs ost lost 11 $source
+on gpu1 rm /mnt/trainfs/alone
 play_fails retire.yml -e trainfs_retire=store5
 play_said "still have their keys"
 expect "0:store1 1:store1 2:store2 3:store2 6:store4 8:store4 9:store4" osts

@@ -47,6 +47,15 @@ play site.yml
 play_said "it keeps its version"
 changed_nothing
 on store3 systemctl stop trainfs-oss@oss0
+try_play upgrade.yml &
+waiting_run=$! plays=$((plays + 1))
+is_locked_by_upgrade() { [ "$(lock_field playbook)" = upgrade.yml ]; }
+until_true 120 is_locked_by_upgrade
+play_fails upgrade.yml
+play_said "Nothing has been changed" "locked by upgrade.yml of root@control (process $(lock_field pid),"
+on control kill -KILL "$(lock_field pid)"
+! wait $waiting_run || fail "the run was not killed"
+# The next run on the same control node sees that the holder has ended.
 play_fails upgrade.yml -e trainfs_wait_seconds=3
 play_said "The file system lacks redundancy"
 changed_nothing
@@ -58,6 +67,9 @@ on store1 tfs --version | grep 7139e2c
 echo "-- an upgrade stops at a server that does not restart, and the next run continues it"
 on store1 tfs health --wait 5m $source
 on store1 tfs mds transfer store1 $source
+# A failed OST whose copies have been rebuilt is no obstacle.
+break_ost store1 /dev/vdd
+rebuild_elsewhere 1
 on store2 sh -c 'echo "unknown-key = 1" >>/etc/trainfs/oss0.toml'
 play_fails upgrade.yml
 expect "mds:store2 mds:store3 mds:store1 oss:store1 oss:store2" restart_order
@@ -65,6 +77,8 @@ expect "mds:store2 mds:store3 mds:store1 oss:store1 oss:store2" restart_order
 on store2 sed -i /unknown-key/d /etc/trainfs/oss0.toml
 job_goes_on
 play upgrade.yml
+play_said "OST 1 has failed, but no data depends on it"
+expect True lock_field released
 expect "oss:store2 oss:store3 manager:store1 manager:store2" restart_order
 for name in store{1..3} gpu{1,2}; do expect "" replaced_on "$name"; done
 on gpu1 grep ,bg, /etc/fstab
@@ -75,6 +89,7 @@ echo "-- the feature level rises on request"
 play upgrade.yml -e trainfs_raise_level=true
 expect "" restart_order
 [ "$(level)" -ge 12 ] || fail "the level is $(level)"
+repair_ost store1 /dev/vdd
 job_goes_on
 play site.yml
 changed_nothing

@@ -19,6 +19,22 @@ done
 upgrade() { inside dpkg --install "$WORK"/later/*.deb | tee "$WORK/said"; }
 said() { grep -qF "$1" "$WORK/said" || fail "the package did not say: $1"; }
 
+echo "-- the playbooks can run the programs of the packages on a system that lacks their libraries"
+start_container "$release"
+apt_install python3
+cp -R "$ROOT/deploy/ansible/collections/ansible_collections/trainfs/cluster/plugins/module_utils" "$WORK/"
+inside sh -c 'rm -r /var/lib/apt/lists/*'
+enter -- env PYTHONPATH="$WORK" python3 -B - "$packages"/trainfs-{server,tools}_*.deb <<'END'
+import sys
+from module_utils import daemons, unpacked
+with unpacked.unpack(sys.argv[1:]) as programs:
+    for kind in daemons.INSTANCES:
+        assert "workres" in daemons.config_problem(kind, "workres = 1\n", programs.command(f"trainfs-{kind}"))
+    assert programs.has_dependencies
+END
+expect "" inside find /usr/lib /var/lib/apt/lists -name 'libfmt*' -o -name '*Packages*'
+
+echo "-- installation"
 start_container "$release"
 apt_install "$packages"/trainfs-{client,tools}_*.deb
 inside trainfs-client --version

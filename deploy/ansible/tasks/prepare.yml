@@ -4,6 +4,12 @@
   trainfs.cluster.host:
     step: install
 
+- name: Let the installed programs check the settings before the first disk is formatted
+  ansible.builtin.include_tasks: plan.yml
+  vars:
+    tfs_stage: installed
+  when: ansible_facts.tfs_recheck
+
 - name: Create or start the file system
   trainfs.cluster.host:
     step: begin
@@ -17,5 +23,5 @@
 - name: Plan again
   ansible.builtin.import_tasks: plan.yml
   vars:
-    tfs_final: true
+    tfs_stage: final
   when: not ansible_check_mode

@@ -5,6 +5,9 @@
     server: "{{ tfs_server }}"
   delegate_to: "{{ tfs_plan.admin }}"
 
+- name: Confirm the lock
+  ansible.builtin.import_tasks: lock.yml
+
 - name: Restart {{ tfs_server.unit + " on " + tfs_server.host }}
   trainfs.cluster.host:
     step: restart

@@ -289,6 +289,11 @@ class RetireTest(PlanTest):
         model.cluster["osts"][0]["draining"] = True
         self.refused(model, "redundancy would fall")
 
+    def test_an_ost_that_is_down_replaces_none(self):
+        model = self.retiring("s4", "rs1")
+        model.cluster["osts"][0]["active"] = False
+        self.refused(model, "redundancy would fall")
+
     def test_a_client_with_the_host_name_of_a_server(self):
         model = self.retiring("c1", "rs1")
         model.surveys["c1"]["hostname"] = "s4"

@@ -94,10 +94,32 @@ keys_on() { on "$1" sh -c 'cd /etc/trainfs && ls -- *.key' | xargs; }
 # Prints "INDEX:NODE" for each OST.
 osts() { on gpu1 tfs osts -v | sed -nE 's/^([0-9]+): .* node=([a-z0-9]+).*/\1:\2/p' | xargs; }
 # shellcheck disable=SC2016 # The inner shell expands it.
-data_is_intact() { on "$1" sh -ec 'cd /mnt/trainfs; sha256sum --quiet --check "$0"' "$WORK/sums"; }
+data_is_intact() { on "$1" sh -ec 'cd /mnt/trainfs; sha256sum --quiet --check "$0"' "$WORK/checksums"; }
 
 # write_data HOST: a file with one copy on every OST, and one with three copies, for data_is_intact.
 write_data() {
   on "$1" sh -ec 'cd /mnt/trainfs; tfs setstripe --copies 1 -c -1 single; tfs setstripe -c -1 triple
-    head -c 12M /dev/urandom | tee single >triple; sync single triple .; sha256sum single triple' >"$WORK/sums"
+    head -c 12M /dev/urandom | tee single >triple; sync single triple .; sha256sum single triple' >"$WORK/checksums"
 }
+
+# lock_field NAME: of the run that has last taken the lock of the cluster.
+lock_field() {
+  on store1 python3 -c 'import json, sys; print(json.load(open("/run/trainfs-ansible/lock.json"))[sys.argv[1]])' "$1"
+}
+
+# rebuild_elsewhere INDEX: returns when no chain has that OST, which is down, as a member.
+rebuild_elsewhere() {
+  on store1 tfs set_param rebuild-after=10 $source
+  until_true 300 has_no_chains "$1"
+  on store1 tfs set_param rebuild-after=600 $source
+}
+has_no_chains() { grep -qE '"chains": ?0' <(on store1 tfs ost drain --status --json "$1" $source); }
+
+# rename_target_file HOST DEVICE FROM TO: an OSS that starts skips a target without its trainfs-target.toml.
+rename_target_file() {
+  # shellcheck disable=SC2016 # The inner shell expands them.
+  on "$1" unshare --mount sh -ec 'mount "$1" /mnt; mv "/mnt/$2" "/mnt/$3"' sh "${@:2}"
+  on "$1" systemctl restart trainfs-oss@oss0
+}
+break_ost() { rename_target_file "$1" "$2" trainfs-target.toml hidden; }
+repair_ost() { rename_target_file "$1" "$2" hidden trainfs-target.toml; }

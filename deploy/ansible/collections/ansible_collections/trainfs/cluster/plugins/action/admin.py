@@ -42,10 +42,12 @@ class ActionModule(Action):
             return {"what": "", "request": arguments}
         if server := arguments.get("server"):
             is_due = server["is_guarded"] and server["host"] in self.live_hosts()
-            return {"what": "", "request": {"until": step, "osts": server["osts"]}} if is_due else None
+            osts = sorted(set(server["osts"]) - set(self.empty_osts()))
+            return {"what": "", "request": {"until": step, "osts": osts}} if is_due else None
         work: Json | None = plain(self.plan["admin_steps"].get(step))
         if work and step == "level" and work["request"]["raises"]:
             require_all_upgraded(self.inventory.names, self.live_hosts())
+            work["request"]["empty_osts"] = self.empty_osts()
         if work and step == "complete":
             by_host, live = work["request"].pop("osts_by_host"), self.live_hosts()
             work["request"]["osts"] = [index for host in live & set(by_host) for index in by_host[host]]

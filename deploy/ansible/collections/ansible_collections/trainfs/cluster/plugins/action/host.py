@@ -8,7 +8,7 @@ from typing import Any
 from ..module_utils.system import Failure, Json
 from ..plugin_utils.actions import SKIPPED, Action, changed, warn
 from ..plugin_utils.inventory import Host
-from ..plugin_utils.package_files import read_offer
+from ..plugin_utils.package_files import installation, read_offer
 from ..plugin_utils.variables import plain
 
 SECRET_CHARACTERS_MIN = 12  # Masking a shorter value, such as "debug", would damage the results.
@@ -27,11 +27,13 @@ class ActionModule(Action):
         if name not in self.live_hosts():
             return SKIPPED
         if step == "survey":
-            return self.survey(self.inventory.host(name))
+            return self.survey(self.inventory.host(name), arguments["purpose"])
         if name in self.plan["refusals"]:
             raise Failure(self.plan["refusals"][name])
+        work: Json | None
         if server:
-            work = {"what": f"restart {server['unit']} on {name}", "request": server}
+            may_fail = bool(server["osts"]) and set(server["osts"]) <= set(self.empty_osts())
+            work = {"what": f"restart {server['unit']} on {name}", "request": {**server, "may_fail": may_fail}}
         else:
             work = plain(self.plan["host_steps"].get(step, {}).get(name))
         if work is None:
@@ -69,11 +71,30 @@ class ActionModule(Action):
         secrets = {"settings": host.settings(source), "keys": keys, "masked": masked}
         return self.call("on_host", step=step, request={**common, **request}, secrets=secrets)
 
-    def survey(self, host: Host) -> Json:
+    def survey(self, host: Host, purpose: str) -> Json:
         addresses = {each for server in self.inventory.with_role("mds") for each in server.address}
         addresses.update(host.address if "oss" in host.roles else ())
         request = {"addresses": sorted(addresses), "offered_version": read_offer(host.packages).version}
-        return self.call_host(host, "survey", request, {})
+        result = self.call_host(host, "survey", request, {})
+        if purpose == "site" and host.has_own_settings and "found" in result:
+            self.try_settings(host, result["found"])
+        return result
+
+    def try_settings(self, host: Host, survey: Json) -> None:
+        """Adds to the survey what the programs that are not installed yet have against the settings."""
+        work = installation(host, survey["packages"], upgrade=False)
+        if not isinstance(work, dict) or not work["files"]:
+            return
+        request = {"files": self.upload(work["files"]), "packages": list(work["versions"])}
+        result = self.call_host(host, "try_settings", request, {})
+        if result.get("failed"):
+            warn([f"{host.name}: its settings are checked only after the installation, because {result.get('msg')}"])
+            return
+        for kind, problem in result["found"]["problems"].items():
+            if kind == "client":
+                survey["mount"]["options_problem"] = problem
+            else:
+                survey["daemons"][kind]["problem"] = problem
 
     def upload(self, files: list[str]) -> list[str]:
         directory = self._connection._shell.tmpdir or self._make_tmp_path()

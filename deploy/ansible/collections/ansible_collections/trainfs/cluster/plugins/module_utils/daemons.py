@@ -6,6 +6,7 @@ import json
 import os
 import re
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from .disks import inspect, release_devices
@@ -59,14 +60,14 @@ def configured_osts(running: list[str]) -> list[str]:
     return uuids
 
 
-def config_problem(kind: str, text: str) -> str:
-    """What the installed program has against this configuration."""
-    if not is_installed(f"trainfs-{kind}"):
+def config_problem(kind: str, text: str, command: Sequence[str] = ()) -> str:
+    """What the installed program, or the one that `command` starts, has against this configuration."""
+    if not command and not is_installed(f"trainfs-{kind}"):
         return ""
     with tempfile.NamedTemporaryFile("w", suffix=".toml", encoding="utf-8") as file:
         file.write(text)
         file.flush()
-        checked = attempt(f"trainfs-{kind}", f"--config={file.name}", "--check-config")
+        checked = attempt(*(command or [f"trainfs-{kind}"]), f"--config={file.name}", "--check-config")
         said = re.sub(re.escape(file.name) + r"(:\d+)*:? *", "", checked.errors.strip())
     return "" if checked.status == 0 else said or checked.reason
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Sequence
 
 from .system import (
     FSTAB,
@@ -54,8 +55,8 @@ def with_line(fstab: str, point: str, wanted: str) -> str:
     return "".join(line + "\n" for line in lines)
 
 
-def refusal(source: str, options: list[str]) -> str:
-    checked = attempt("mount.trainfs", source, "/", "-f", "-o", ",".join(options))
+def refusal(source: str, options: list[str], command: Sequence[str] = ("mount.trainfs",)) -> str:
+    checked = attempt(*command, source, "/", "-f", "-o", ",".join(options))
     return "" if checked.status == 0 else checked.errors.strip() or checked.reason
 
 

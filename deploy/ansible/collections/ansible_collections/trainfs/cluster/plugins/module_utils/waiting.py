@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from .cluster import Cluster
 from .disks import target_name
+from .failed_osts import FailedOsts, failed_index
 from .system import Failure, Json
 
 METADATA_FINDINGS = ("no_quorum", "no_leader", "no_route", "wrong_name", "replica_", "mdt_")
@@ -59,7 +60,20 @@ def chains_catching_up(chains: list[Json], osts: list[int]) -> list[str]:
     ]
 
 
-def judge(cluster: Cluster, goal: Json) -> Verdict:
+def lacking_redundancy(health: Json, except_replicas: tuple[str, ...], failed: FailedOsts) -> list[str]:
+    """A failed OST is no obstacle if all chains have their copies, and nothing else is stored on it."""
+    kinds = METADATA_FINDINGS + DATA_FINDINGS
+    others = {"findings": [each for each in health["findings"] if failed_index(each) is None]}
+    if problems(others, kinds, except_replicas):
+        return problems(health, kinds, except_replicas)
+    indexes = sorted({index for index in map(failed_index, health["findings"]) if index is not None})
+    try:
+        return failed.obstacles(indexes)
+    except Failure as failure:
+        return [*problems(health, kinds, except_replicas), str(failure)]
+
+
+def judge(cluster: Cluster, goal: Json, failed: FailedOsts) -> Verdict:
     """`goal["until"]` names the condition. Every one includes that all replicas of the metadata are in step."""
     health, until = cluster.health(), goal["until"]
     if unchecked := [each for each in health.get("unchecked", ()) if each["check"] in ("targets", "replicas")]:
@@ -69,7 +83,7 @@ def judge(cluster: Cluster, goal: Json) -> Verdict:
     if until == "healthy":
         return Verdict(problems(health), is_progressing)
     if until == "redundant":
-        return Verdict(problems(health, METADATA_FINDINGS + DATA_FINDINGS, excepted), is_progressing)
+        return Verdict(lacking_redundancy(health, excepted, failed), is_progressing)
     obstacles = problems(health, METADATA_FINDINGS, excepted)
     if goal["osts"] and not obstacles:
         chains = cluster.query("chain", "list")["chains"]

@@ -6,8 +6,9 @@ from collections.abc import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import keys, waiting
+from ..module_utils import keys, lock_file, waiting
 from ..module_utils.cluster import Cluster, next_index, reserve_indexes
+from ..module_utils.failed_osts import FailedOsts
 from ..module_utils.system import Failure, Json, is_installed, read_text
 from ..module_utils.waiting import Verdict
 
@@ -52,11 +53,22 @@ def reserve(cluster: Cluster, request: Json) -> Json:
     return {"changed": True, "granted": reserve_indexes(request["first"], request["end"])}
 
 
+def read_lock(cluster: Cluster, request: Json) -> Json:
+    return {"record": lock_file.read()}
+
+
+def replace_lock(cluster: Cluster, request: Json) -> Json:
+    return {"record": lock_file.replace(request["former_ids"], request["record"])}
+
+
 def wait(cluster: Cluster, request: Json) -> Json:
-    waiting.wait(lambda: waiting.judge(cluster, request), request["wait_seconds"], GOALS[request["until"]])
+    failed = FailedOsts(cluster)
+    waiting.wait(lambda: waiting.judge(cluster, request, failed), request["wait_seconds"], GOALS[request["until"]])
     if request.get("fsck"):
-        cluster.run("fsck", seconds=7 * 86400)
-    return {"notes": waiting.problems(cluster.health()) if request["until"] == "redundant" else []}
+        failed.check_consistency()
+    notes = waiting.problems(cluster.health()) if request["until"] == "redundant" else []
+    notes += [f"OST {index} has failed, but no data depends on it, so the run goes on" for index in failed.empty]
+    return {"notes": notes, "empty_osts": failed.empty}
 
 
 def complete(cluster: Cluster, request: Json) -> Json:
@@ -81,7 +93,7 @@ def level(cluster: Cluster, request: Json) -> Json:
     if before["level"] >= before["highest_level"]:
         return {}
     if request["raises"]:
-        cluster.run("upgrade", seconds=request["wait_seconds"])
+        cluster.run("upgrade", *["--allow-down-osts"] * bool(request["empty_osts"]), seconds=request["wait_seconds"])
         return {"changed": True}
     notes = [f"{each['name']}: {each['reason']}" for each in before["blockers"][: waiting.OBSTACLES_SHOWN_MAX]]
     notes.append(
@@ -112,6 +124,8 @@ STEPS: dict[str, Callable[[Cluster, Json], Json]] = {
     "prepare": prepare,
     "read_keys": read_keys,
     "reserve": reserve,
+    "read_lock": read_lock,
+    "replace_lock": replace_lock,
     "wait": wait,
     "complete": complete,
     "level": level,
@@ -125,7 +139,7 @@ def main() -> None:
             "step": {"required": True, "choices": list(STEPS)},
             "request": {"required": True, "type": "dict"},
         },
-        supports_check_mode=True,  # The action plugin then only asks for the status.
+        supports_check_mode=True,  # The action plugin then only reads the status and the lock.
     )
     request = module.params["request"]
     try:

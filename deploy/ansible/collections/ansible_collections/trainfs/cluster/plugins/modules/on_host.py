@@ -12,6 +12,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils import daemons, disks, keys, mounts, packages
 from ..module_utils.cluster import Cluster, replica_address
 from ..module_utils.system import STATE_DIR, Failure, Json, changed_state, load_state, run, write_text
+from ..module_utils.unpacked import unpack
 
 
 def target_references(found: list[Json]) -> list[str]:
@@ -54,6 +55,19 @@ def resolves(address: str) -> bool:
         return bool(socket.getaddrinfo(address, None))
     except OSError:
         return False
+
+
+def try_settings(request: Json, secrets: Json) -> Json:
+    """Lets the programs of packages that are not installed check the settings. It changes nothing."""
+    problems, wanted = {}, request["mount"]
+    with unpack(request["files"]) as unpacked:
+        for kind, settings in secrets["settings"].items() if "trainfs-server" in request["packages"] else ():
+            text = daemons.config_text(request["fsname"], kind, settings, request["disks"].get(kind, []))
+            problems[kind] = daemons.config_problem(kind, text, unpacked.command(f"trainfs-{kind}"))
+        if wanted and wanted["options"] and "trainfs-client" in request["packages"]:
+            unpacked.command("trainfs-client")  # The mount helper runs it.
+            problems["client"] = mounts.refusal(wanted["source"], wanted["options"], unpacked.command("mount.trainfs"))
+    return {"problems": problems}
 
 
 def install(request: Json, secrets: Json) -> Json:
@@ -128,7 +142,12 @@ def restart(request: Json, secrets: Json) -> Json:
         serve(request["fsname"], kind, found, secrets, may_restart=True)
     else:
         run(f"trainfs-{kind}", f"--config={daemons.config_of(request['unit'])}", "--check-config")
-        daemons.restart(request["unit"])
+        try:
+            daemons.restart(request["unit"])
+        except Failure:
+            if not request["may_fail"]:
+                raise
+            return {"notes": [f"{request['unit']} does not start, but all its OSTs had failed and hold no data"]}
     return {}
 
 
@@ -168,6 +187,7 @@ def retire(request: Json, secrets: Json) -> Json:
 
 STEPS: dict[str, Callable[[Json, Json], Json]] = {
     "survey": survey,
+    "try_settings": try_settings,
     "install": install,
     "begin": begin,
     "keys": put_keys,
@@ -188,7 +208,7 @@ def main() -> None:
             "request": {"required": True, "type": "dict"},
             "secrets": {"required": True, "type": "dict", "no_log": True},
         },
-        supports_check_mode=True,  # The action plugin then runs only the survey.
+        supports_check_mode=True,  # The action plugin then runs only steps that change nothing.
     )
     os.umask(0o022)
     try:

@@ -1,11 +1,13 @@
 """What the action plugins share.
 
-They read the registered results tfs_survey, tfs_status, tfs_plan, tfs_keys and tfs_reserved themselves. As arguments of
-a task, Ansible would template these once for each host, and could log the keys.
+They read the registered results, such as tfs_survey, tfs_plan and tfs_keys, themselves. As arguments of a task, Ansible
+would template these once for each host, and could log the keys.
 """
 
 from __future__ import annotations
 
+import multiprocessing
+import os
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure
@@ -13,6 +15,7 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
 from ..module_utils.system import Failure, Json
+from . import run_lock
 from .inventory import Inventory
 from .variables import plain
 
@@ -52,6 +55,18 @@ class Action(ActionBase):  # type: ignore[misc]
     def loop_results(self, variable: str, having: str = "found") -> list[Json]:
         """By default, the items of a registered loop that have succeeded."""
         return [plain(each) for each in self.variables.get(variable, {}).get("results", ()) if having in each]
+
+    def lock_records(self) -> dict[str, Json]:
+        """What the MDS hosts stored before the hosts were examined."""
+        return {each["item"]: each["found"]["record"] for each in self.loop_results("tfs_lock")}
+
+    def describe_run(self, playbook: str) -> Json:
+        main = multiprocessing.parent_process()  # Ansible runs each task in a child.
+        return run_lock.describe_run((main and main.pid) or os.getpid(), playbook)
+
+    def empty_osts(self) -> list[int]:
+        """The failed OSTs on which the last check of upgrade.yml has found no data."""
+        return list(plain(self.variables.get("tfs_checked", {}).get("found", {}).get("empty_osts", [])))
 
     def call(self, module: str, **arguments: Any) -> Json:
         try:

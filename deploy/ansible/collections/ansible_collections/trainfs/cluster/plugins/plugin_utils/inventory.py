@@ -34,6 +34,7 @@ class Host:
     raise_level: bool = False
     fsck: bool = True
     retire: list[str] = field(default_factory=list)
+    unlock: list[str] = field(default_factory=list)
     packages: str = ""
     address: list[str] = field(default_factory=list)
     rack: str = ""
@@ -50,6 +51,12 @@ class Host:
     @property
     def is_server(self) -> bool:
         return bool(self.roles - {"client"})
+
+    @property
+    def has_own_settings(self) -> bool:
+        """Whether the inventory has settings for this host that only the programs can check."""
+        settings = (self.mount_options if role == "client" else getattr(self, f"{role}_config") for role in self.roles)
+        return any(settings)
 
     @property
     def disks(self) -> dict[str, list[str]]:

@@ -34,6 +34,7 @@ class Planner:
         self.plan: Json = {
             "admin": "",
             "again": False,  # Whether to install and start what is needed for a second, final plan.
+            "recheck": False,  # Whether to plan once more between the installation and the creation.
             "host_steps": {},
             "admin_steps": {},
             "refusals": {},

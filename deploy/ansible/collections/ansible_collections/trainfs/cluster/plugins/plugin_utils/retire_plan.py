@@ -54,14 +54,14 @@ class RetirePlanner(Planner):
         if not indexes:
             return
         usable = [ost for ost in cluster["osts"] if ost["index"] in indexes or not (ost["lost"] or ost["draining"])]
-        staying = [ost for ost in usable if ost["index"] not in indexes]
+        staying = [ost for ost in usable if ost["index"] not in indexes and ost["active"]]
         for place in ("node", "rack"):
             needed = min(cluster["parameters"].get("copies") or 1, len({ost[place] for ost in usable}))
             left = len({ost[place] for ost in staying})
             if left < needed:
                 self.mistakes.add(
-                    f"redundancy would fall: the copies are on {needed} {place}s, and {left} would be left; first add "
-                    "a replacement with site.yml"
+                    f"redundancy would fall: the copies are on {needed} {place}s, and {left} would be left with OSTs "
+                    "that are up; first add a replacement with site.yml"
                 )
                 return
 

@@ -96,6 +96,8 @@ class SitePlanner(Planner):
         elif candidates and (founder := self.choose_founder(candidates)):
             self.plan["admin"] = founder.name
             self.on_host("begin", founder, f"create the file system on {founder.mdt}", create=True)
+            installing = map(self.inventory.host, self.plan["host_steps"].get("install", ()))
+            self.plan["recheck"] = any(host.has_own_settings for host in installing)
         elif not self.mistakes:
             self.mistakes.add(f"the file system does not respond ({self.why_no_cluster()})")
 

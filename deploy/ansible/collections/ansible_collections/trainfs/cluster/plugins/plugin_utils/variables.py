@@ -119,6 +119,7 @@ CLUSTER_VARIABLES: dict[str, Callable[[Any], Any]] = {
     "raise_level": switch,
     "fsck": switch,
     "retire": list_of(text_like(r"\S+", "the name of a host")),
+    "unlock": list_of(text_like(r"run-[0-9a-f]{12}", "the ID that the message about the lock gives")),
 }
 HOST_VARIABLES: dict[str, Callable[[Any], Any]] = {
     "packages": text_like(r".+", "a directory"),
