@@ -144,7 +144,12 @@ int reportRecovery(const Mount& mount, const BackupRequest& request) {
       discards
           ? "destroyed the later objects of " + count("moved") + " and " + count("newer") + " files"
           : count("changed") + ", " + count("gone") + ", " + count("moved") + ", " + count("newer");
-  std::puts(request.json ? jsonBlock(all).c_str() : summary.c_str());
+  if (request.json)
+    std::puts(jsonBlock(all).c_str());
+  else if (code == 0)
+    std::puts(summary.c_str());
+  else if (!all.empty())
+    std::printf("%s before the failure\n", summary.c_str());
   return code;
 }
 
