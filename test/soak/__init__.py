@@ -7,7 +7,8 @@ final_checks    what must hold at the end
 
 steps, actions, *_actions, faults, disk_faults, clients     the kinds that a seed chooses from, one class each
 trees, slots, homes, tree_builder, worker, views, manifest  the workloads and their models
-cluster, disks, network, machine                            the cluster, and what it runs on
+linked, linked_model                                        those of a directory that is linked to a bucket
+cluster, disks, network, machine, buckets                   the cluster, and what it runs on
 """
 
 import sys

@@ -2,7 +2,7 @@
 
 Each seed gets a new cluster in memory and in its own namespaces, and switches on a random subset of the kinds that
 --list shows. A seed repeats these choices, but not their timing. A LIST has names of kinds, or the words clients,
-steps, actions and faults, with commas between them.
+steps, actions, faults and buckets, with commas between them.
 
 A run of 20 or more seeds also fails if some kind has never completed. The logs of a failed seed are kept.
 """
@@ -32,6 +32,7 @@ EXAMPLES = """examples:
   tools/soak --seeds 20
   tools/soak --seed 17 --verbose --hold
   tools/soak --without faults,actions --with dead-disk,snapshot
+  tools/soak --with buckets
 """
 
 
@@ -41,6 +42,8 @@ def kinds(text):
     for name in filter(None, text.split(",")):
         if name in FAMILIES:
             found += [kind for kind in FAMILIES[name].kinds() if kind.share < 1]
+        elif name == "buckets":
+            found += [kind for kind in KINDS.values() if "bucket" in kind.needs and kind.share < 1]
         elif name in KINDS:
             found.append(KINDS[name])
         else:
@@ -152,7 +155,11 @@ def print_kinds(describe):
 def run_seeds(options):
     machine.use_build(options.build.resolve())
     if any("restic" in kind.needs for kind in allowed_kinds(options)) and not machine.has_restic():
-        raise Failure("backups need restic 0.17 or later in PATH; install it, or add --without backup,kill-backup")
+        raise Failure(
+            "backups need restic 0.17 or later in PATH; install it, or add --without backup,kill-backup,backup-linked"
+        )
+    if any("bucket" in kind.needs for kind in allowed_kinds(options)) and not shutil.which("trainfs-bucket-agent"):
+        raise Failure("buckets need trainfs-bucket-agent; build it with Go, or add --without buckets")
     seeds = [first + step for first in options.seed or [random.randrange(1 << 30)] for step in range(options.seeds)]
     results = {seed: run_seed(seed, options) for seed in seeds}
     counts = sum(filter(None, results.values()), Counter())

@@ -14,7 +14,7 @@ from .base import CommandFailed, Failure, execute, wait_until_none
 
 POLICY = """source = "{source}"
 {deltas}
-[destination.local]
+[destination.{name}]
 path = "{destination}"
 [class.critical]
 patterns = ["/none"]
@@ -26,16 +26,16 @@ to = []
 
 
 class Backups:
-    """The policy and the repository of a seed. The class `normal` has all files."""
+    """The policy and the repository of one directory. The class `normal` has all files."""
 
-    def __init__(self, run):
-        random = run.plan.random("backups")
-        self.tree = random.choice(run.trees)
+    def __init__(self, run, tree=None):
+        random, name = run.plan.random("backups"), tree.name if tree else "local"
+        self.tree = tree or random.choice(run.trees)
         mount = random.choice([mount for mount in run.mounts if mount.name != "user-mount"])
         deltas = random.choice(("", "deltas = 2", "deltas = true"))
-        self.policy, destination = run.dir / "backup.toml", run.dir / "backups"
+        self.policy, destination = run.dir / f"backup-{name}.toml", run.dir / f"backups-{name}"
         self.policy.write_text(
-            POLICY.format(source=mount.path / self.tree.name, deltas=deltas, destination=destination)
+            POLICY.format(source=mount.path / self.tree.name, deltas=deltas, name=name, destination=destination)
         )
         fast_repository.create(destination)
         self.wanted = None  # what the last backup must have, if that is known

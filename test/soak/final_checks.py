@@ -6,8 +6,8 @@ import time
 
 import replicas
 
-from . import manifest, slots
-from .base import Failure, execute, wait_until_none
+from . import bucket_actions, linked, manifest, slots
+from .base import CommandFailed, Failure, execute, wait_until_none
 from .clients import Mount
 
 FRESH_MOUNT = "fresh-mount"
@@ -44,6 +44,54 @@ def restored_backups_equal_the_model(run):
     backups.tfs("run")
     backups.tfs("restore", "--to", target := run.dir / FRESH_MOUNT / "restored-at-the-end")
     _compare(target, manifest.describe(backups.tree.workload.model))
+
+
+def linked_files_equal_the_bucket(run):
+    """The data then comes from the bucket. The files end up released, which the later checks must cope with."""
+    if not run.linked:
+        return
+    top = run.dir / FRESH_MOUNT / linked.DIRECTORY
+    for path, allowed in run.linked_copies.items():
+        bucket_actions.check_copy(run.dir / FRESH_MOUNT / path, allowed)
+    _transfer_all("export", top, "conflict")
+    for _ in range(2):  # The first may join an older one.
+        bucket_actions.refresh(run)
+    statuses = _statuses(top)
+    _transfer_all("release", top, "export it first")
+    for state in map(json.loads, execute("tfs", "hsm_state", "--json", *statuses).splitlines()):
+        if not state["released"] and statuses[state["path"]][1] and f"/{linked.BOTH}" not in state["path"]:
+            raise Failure(f"this file is not released: {state}")
+    usage = _project_usage(top)
+    run.linked.call("check_bucket", bucket_actions.digests(top))
+    if (found := _project_usage(top)) > usage:  # Removed files may have counted before.
+        raise Failure(f"restores have raised the quota usage of {top} from {usage} to {found} bytes")
+    _transfer_all("release", top, "export it first")
+    if changed := [path for path, status in _statuses(top).items() if statuses.get(path) != status]:
+        raise Failure(f"releases and restores have changed the inode, size or times of {' '.join(changed)}")
+
+
+def _transfer_all(verb, top, conflict):
+    """Waits for files whose last writer the MDS still counts. Only files that both sides change may fail."""
+
+    def problem():
+        try:
+            bucket_actions.transfer(verb, top, races=rf"/{linked.BOTH}\d.*{conflict}")
+        except CommandFailed as failure:
+            if "open for writing" not in failure.output and "being moved" not in failure.output:
+                raise
+            return str(failure)
+
+    wait_until_none(problem)
+
+
+def _statuses(top):
+    found = {str(path): path.stat() for folder in linked.FOLDERS for path in (top / folder).iterdir()}
+    return {path: (each.st_ino, each.st_size, each.st_mtime_ns, each.st_ctime_ns) for path, each in found.items()}
+
+
+def _project_usage(top):
+    records = json.loads(execute("tfs", "quota", "--json", "-p", linked.PROJECT, top))
+    return sum(each["bytes"]["used"] for each in records)
 
 
 def new_times_are_right(run):
@@ -119,6 +167,7 @@ ALL = (
     files_equal_the_model,
     snapshots_and_clones_equal_the_model,
     restored_backups_equal_the_model,
+    linked_files_equal_the_bucket,
     new_times_are_right,
     totals_equal_a_walk,
     copies_are_equal,

@@ -27,7 +27,9 @@ libc = ctypes.CDLL(None, use_errno=True)
 def use_build(build):
     """Sets the environment. Programs that `build` lacks come from the checkout's own build."""
     os.environ["TRAINFS_BUILD"] = str(build)
-    folders = [f"{top}/{folder}" for top in _builds() for folder in ("tools/tfs", "tools", "src/mds")]
+    folders = [
+        f"{top}/{folder}" for top in _builds() for folder in ("tools/tfs", "tools", "src/mds", "src/bucket_agent")
+    ]
     os.environ["PATH"] = os.pathsep.join([*folders, RESTIC_CACHE, os.environ["PATH"], "/usr/sbin"])
     for name, options in SANITIZER_OPTIONS.items():
         os.environ[name] = f"{options}:{os.environ.get(name, '')}"
@@ -70,7 +72,13 @@ def isolate(directory):
         needed = any(path.is_relative_to(point) for path in (directory, ROOT, *_builds()))
         if (kind == "fuse.trainfs" or device.startswith("/dev/loop")) and not needed:
             libc.umount2(os.fsencode(point), MNT_DETACH)
+    # The S3 servers of all tests choose their sockets in /tmp by locks in this directory.
+    Path("/run/lock").mkdir(exist_ok=True)
+    locks = os.open("/run/lock", os.O_PATH)
     mount_tmpfs(Path("/run"))
+    Path("/run/lock").mkdir()
+    execute("mount", "--no-mtab", "--no-canonicalize", "--bind", f"/proc/{os.getpid()}/fd/{locks}", "/run/lock")
+    os.close(locks)
     execute("ip", "link", "set", "lo", "up")
 
 

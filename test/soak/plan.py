@@ -4,6 +4,7 @@ import random
 
 from . import (  # noqa: F401 (kinds)
     backup_actions,
+    bucket_actions,
     dataset_actions,
     disk_faults,
     home_actions,
@@ -24,11 +25,14 @@ MOUNTS_MIN = 3
 
 def allowed_kinds(options):
     """The kinds that the command line leaves to the seeds, or forces on them."""
-    return [
+    kinds = [
         kind
         for kind in KINDS.values()
         if kind in options.forced or (kind not in options.excluded and options.osts >= kind.osts_min)
     ]
+    if any("bucket" in kind.needs and (kind in options.forced or issubclass(kind, Action)) for kind in kinds):
+        return kinds
+    return [kind for kind in kinds if "bucket" not in kind.needs]
 
 
 class Plan:
@@ -36,11 +40,16 @@ class Plan:
         self.seed, self.seconds = seed, options.seconds
         self.osts, self.mdss = options.osts, options.mds
         allowed = allowed_kinds(options)
+        plain = [kind for kind in allowed if "bucket" not in kind.needs]
+        if seed % 2 and options.forced <= set(plain):  # Odd seeds do not pay for an S3 server.
+            allowed = plain
         # The load goes on until these have completed. Consecutive seeds thus cover all actions and faults.
         self.required = set(options.forced)
         for family in (Fault, Action):
-            if kinds := [kind for kind in allowed if issubclass(kind, family)]:
+            if kinds := [kind for kind in plain if issubclass(kind, family)]:
                 self.required.add(kinds[seed % len(kinds)])
+            if kinds := [kind for kind in allowed if issubclass(kind, family) and kind not in plain]:
+                self.required.add(kinds[seed // 2 % len(kinds)])
         self.kinds = self.required | {kind for kind in allowed if self.random(kind.name).random() < kind.share}
         self._protect_single_copies(options.forced, allowed)
         spare = [kind for kind in Mount.kinds() if kind in allowed and kind not in self.kinds]

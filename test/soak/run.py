@@ -11,12 +11,14 @@ from pathlib import Path
 
 from tree_view import USER
 
-from . import final_checks, machine, slots
+from . import buckets, final_checks, machine, slots
 from .actions import Action, ClusterAction, FileAction, Incomplete
 from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, timestamp, wait_until_none
+from .bucket_actions import Refresh, Transfer
 from .clients import Client, Mount
 from .cluster import MDTS, RACKS, Cluster
 from .faults import Fault
+from .linked import Linked
 from .private_actions import PrivateAction
 from .trees import Dataset, Tree
 from .worker import Worker
@@ -35,6 +37,10 @@ class Run:
         self.workers, self.trees, self.dataset, self.versions = [], [], None, None
         self.copies = {}  # the manifests of snapshots and clones, by path in the file system
         self.backups = None  # the seed's Backups, from the first one on
+        self.bucket = buckets.Bucket(self.cluster) if plan.needs("bucket") else None
+        self.linked, self.linked_backups = None, None  # the worker in the linked directory, and its Backups
+        self.linked_copies = {}  # as `copies`, with the digests that each file can have
+        self.refreshing, self.refresh_has_failed = threading.Lock(), False
         self.counts, self.numbers = Counter(), itertools.count()
         self.events = (directory / "events").open("w", buffering=1)
         self.errors = []  # of threads
@@ -66,6 +72,8 @@ class Run:
         for worker in self.workers:
             worker.process.kill()
         self.cluster.destroy()
+        if self.bucket:
+            self.bucket.stop()
 
     def say(self, text):
         line = f"{timestamp()} {text}\n"
@@ -122,6 +130,8 @@ class Run:
 
     def _set_up(self):
         self.say(f"seed {self.plan.seed}: {self.plan}")
+        if self.bucket:
+            buckets.install(self.cluster.logs)
         machine.isolate(self.cluster.logs)
         machine.mount_tmpfs(self.dir)
         machine.publish_program("tfs", self.dir / "bin")
@@ -130,6 +140,8 @@ class Run:
         self.cluster.mount(self.mounts)
         random = self.plan.random("set-up")
         self._configure(random)
+        if self.bucket:
+            self.bucket.start()
         os.setgroups([])
         os.umask(0)
         self._create_directories(random)
@@ -138,6 +150,9 @@ class Run:
         writers = itertools.cycle(random.sample(self.mounts, len(self.mounts)))
         users = [Worker(slots.SlotUser(number, next(writers), self)) for number in range(slots.WRITERS)]
         self.workers = [*self.trees, self.dataset, *users]
+        if self.bucket:
+            self.linked = Worker(Linked(self))
+            self.workers.append(self.linked)
         os.umask(0o022)
 
     def _configure(self, random):
@@ -181,7 +196,8 @@ class Run:
         self.call_workers("pause", -1)
         self.say("the load begins")
         self.load_ends = time.monotonic() + self.plan.seconds
-        threads = [self._spawn(self._act, family) for family in (FileAction, ClusterAction, PrivateAction)]
+        families = FileAction, ClusterAction, PrivateAction, Transfer, Refresh
+        threads = [self._spawn(self._act, family) for family in families]
         self._inject_faults()
         for thread in threads:
             thread.join()
