@@ -16,6 +16,7 @@
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_mounts.h"
 #include "tfs/backup/backup_options.h"
+#include "tfs/backup/bucket_notes.h"
 #include "tfs/backup/restore_verbs.h"
 #include "tfs/backup/stored_backups.h"
 
@@ -110,6 +111,7 @@ nlohmann::json backupResultJson(const backup::JobStatus& job, const BackupResult
           {"partial", made.isPartial},
           {"unchanged", result.isUnchanged},
           {"missing", missing},
+          {"buckets", bucketUsesJson(made.buckets)},
           {"error", textOrNull(made.isPartial ? describePartialBackup(result) : "")}};
 }
 
@@ -126,6 +128,15 @@ void warnOfMissingFiles(const std::string& subject, const BackupResult& result) 
                               " more are missing; --json lists them");
 }
 
+void printStoredBackup(const std::string& subject, const BackupResult& result) {
+  const auto& made = result.backup;
+  if (result.isUnchanged)
+    std::printf("%sunchanged since %s\n", subject.c_str(), formatMoment(made.seconds).c_str());
+  else
+    std::printf("%s%s files, %s; %s added\n", subject.c_str(), std::to_string(made.files).c_str(),
+                formatBytes(made.bytes).c_str(), formatBytes(made.addedBytes).c_str());
+}
+
 int runBackupRun(const backup::Policy& policy, const BackupRequest& request) {
   auto all = nlohmann::json::array();
   const auto stored = [&](const backup::JobStatus& job, const BackupResult& result) {
@@ -133,12 +144,8 @@ int runBackupRun(const backup::Policy& policy, const BackupRequest& request) {
     const auto subject = job.className + " to " + job.destination + ": ";
     all.push_back(backupResultJson(job, result));
     if (made.isPartial) warnOfMissingFiles(subject, result);
-    if (request.json) return;
-    if (result.isUnchanged)
-      std::printf("%sunchanged since %s\n", subject.c_str(), formatMoment(made.seconds).c_str());
-    else
-      std::printf("%s%s files, %s; %s added\n", subject.c_str(), std::to_string(made.files).c_str(),
-                  formatBytes(made.bytes).c_str(), formatBytes(made.addedBytes).c_str());
+    if (!request.json) printStoredBackup(subject, result);
+    reportBucketUses(subject, made, request.json);
   };
   const auto failed = [&](const backup::JobStatus& job, const Failure& error) {
     all.push_back(

@@ -11,6 +11,7 @@
 #include "tfs/access/unmounted.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_mounts.h"
+#include "tfs/backup/bucket_notes.h"
 
 namespace trainfs::tfs {
 
@@ -23,6 +24,7 @@ int runBackupRestore(const backup::Policy& policy, const BackupRequest& request)
       std::printf("missing: %s\n", path.empty() ? "." : printable(path).c_str());
     std::printf("restored %s files, %s\n", std::to_string(totals.files).c_str(),
                 formatBytes(totals.bytes).c_str());
+    reportBucketUses(totals);
     if (totals.withoutLayout != 0)
       warning(kBackup.name,
               std::to_string(totals.withoutLayout) +
@@ -34,7 +36,8 @@ int runBackupRestore(const backup::Policy& policy, const BackupRequest& request)
       .paths = request.words,
       .into = isUnmounted ? mountRestoreTarget(request.target) : request.target,
       .allowsPartial = request.partial,
-      .withSettings = request.settings};
+      .withSettings = request.settings,
+      .connect = connectToBuckets};
   const auto asNamed = [&](std::string message) {
     const size_t at = isUnmounted ? message.find(options.into) : std::string::npos;
     if (at != std::string::npos) message.erase(at, 1);
@@ -58,6 +61,7 @@ int runBackupProve(const backup::Policy& policy, const BackupRequest& request) {
                    {"files", totals.files},
                    {"bytes", totals.bytes},
                    {"compared", totals.compared},
+                   {"buckets", bucketUsesJson(totals.buckets)},
                    {"error", nullptr}});
     if (!request.json)
       std::printf("%s at %s: restored %s files, %s; %s compared with the live files\n",

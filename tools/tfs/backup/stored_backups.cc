@@ -14,6 +14,7 @@
 #include "admin/output/table.h"
 #include "backup/engine/upkeep.h"
 #include "tfs/backup/backup_commands.h"
+#include "tfs/backup/bucket_notes.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -72,6 +73,7 @@ int forEachRepository(const backup::Policy& policy, const BackupRequest& request
 std::string remarksOnBackup(const StoredBackup& backup, bool isHeld, bool isForeign) {
   std::string remarks = backup::formName(backup.form);
   if (backup.isPartial) remarks += ", partial";
+  if (!backup.buckets.empty()) remarks += ", needs a bucket";
   if (isHeld) remarks += ", held";
   if (isForeign) remarks += ", of " + printable(backup::ownerName(backup.fileSystem));
   return remarks;
@@ -115,12 +117,14 @@ int runBackupList(const backup::Policy& policy, const BackupRequest& request) {
   std::vector<TableRow> rows = {
       {"DESTINATION", "CLASS", "TIME", "FILES", "SIZE", "ADDED", "ID", "KIND"}};
   std::vector<std::string> ages;
+  std::map<std::string, std::vector<StoredBackup>> withBuckets;  // by destination
   const uint64_t now = std::time(nullptr);
   const auto list = [&](const OpenDestination& at) {
     const auto& name = at.repository.name();
     const auto plan = at.plan(policy);
     for (const auto& each : at.repository.backups()) {
       if (each.className.empty() || !isChosen(request.classes, each.className)) continue;
+      if (!each.buckets.empty()) withBuckets[name].push_back(each);
       const bool isHeld = plan.held.contains(each.id);
       const bool isForeign = plan.foreign.contains(each.id);
       all.push_back({{"destination", name},
@@ -134,7 +138,8 @@ int runBackupList(const backup::Policy& policy, const BackupRequest& request) {
                      {"form", backup::formName(each.form)},
                      {"partial", each.isPartial},
                      {"held", isHeld},
-                     {"foreign", isForeign}});
+                     {"foreign", isForeign},
+                     {"buckets", bucketUsesJson(each.buckets)}});
       all.back().update(backupAgesJson(backup::statusOf(at.statuses, each.className, name), now));
       rows.push_back({name, printable(each.className), formatMoment(each.seconds),
                       std::to_string(each.files), formatBytes(each.bytes),
@@ -148,11 +153,13 @@ int runBackupList(const backup::Policy& policy, const BackupRequest& request) {
   const int code = forEachRepository(policy, request, DestinationUse::kList, list);
   if (request.json) {
     printJson(all);
-    return code;
+  } else {
+    for (const auto& line : layOutTable(rows, "lllrrrll")) std::puts(line.c_str());
+    if (!ages.empty() || !withBuckets.empty()) std::puts("");
+    for (const auto& line : ages) std::puts(line.c_str());
   }
-  for (const auto& line : layOutTable(rows, "lllrrrll")) std::puts(line.c_str());
-  if (!ages.empty()) std::puts("");
-  for (const auto& line : ages) std::puts(line.c_str());
+  for (const auto& [name, backups] : withBuckets)
+    reportNewestBucketUses(name, backups, request.json);
   return code;
 }
 
@@ -161,6 +168,7 @@ int runBackupVerify(const backup::Policy& policy, const BackupRequest& request) 
     at.repository.verify(!request.quick);
     std::printf("%s: no errors%s\n", at.repository.name().c_str(),
                 request.quick ? " in the structure" : "");
+    reportNewestBucketUses(at.repository.name(), at.repository.backups(), false);
   };
   return forEachRepository(policy, request, DestinationUse::kVerify, verify);
 }
