@@ -39,6 +39,8 @@ void assign(auto builder, auto slot, capnp::Type type, const Json& value,
     listFromJson(value, list, importCapability);
   } else if (type.isInterface()) {
     builder.set(slot, importCapability(type.asInterface(), value));
+  } else if (type.isVoid()) {
+    builder.set(slot, capnp::VOID);
   } else if (type.isData()) {
     const auto bytes = fromHex(value.get<std::string>());
     builder.set(slot, capnp::Data::Reader(kj::arrayPtr(bytes.data(), bytes.size()).asBytes()));
