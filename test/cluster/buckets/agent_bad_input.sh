@@ -27,7 +27,7 @@ $(bucket_table down | sed 's/:8334/:8335/')
 $(bucket_table other s3://bucket/other)"
 bucket_url=s3://bucket/main
 start_agent
-fails_with "bucket wrong: s3://bucket/main/: the credentials are wrong; check $WORK/wrong.credentials" "$tfs" bucket link "$data" wrong
+fails_with "bucket wrong: s3://bucket/: the credentials are wrong; check $WORK/wrong.credentials" "$tfs" bucket link "$data" wrong
 fails_with "there are no credentials" "$tfs" bucket link "$data" nobody
 fails_with "the bucket no-such-bucket does not exist" "$tfs" bucket link "$data" missing
 fails_with "cannot reach http://127.0.0.1:8335" "$tfs" bucket link "$data" down

@@ -14,7 +14,8 @@ start_s3() {
   printf '[default]\naws_access_key_id = id\naws_secret_access_key = %s\n' secret >"$WORK/credentials"
   mkdir "$WORK/s3"
   claim_grpc_ports
-  weed server -dir="$WORK/s3" -ip=127.0.0.1 -ip.bind=127.0.0.1 -s3 -s3.config="$WORK/s3.json" -volume.max=100 \
+  # By default it creates seven volumes at once, and writes fail while it waits to create the second.
+  WEED_MASTER_VOLUME_GROWTH_COPY_1=1 weed server -dir="$WORK/s3" -ip=127.0.0.1 -ip.bind=127.0.0.1 -s3 -s3.config="$WORK/s3.json" -volume.max=100 \
     -master.volumeSizeLimitMB=256 -master.telemetry=false -master.peers=none -s3.port.iceberg=0 \
     -master.port.grpc=$s3_grpc -volume.port.grpc=$((s3_grpc + 1)) -filer.port.grpc=$((s3_grpc + 2)) -s3.port.grpc=$((s3_grpc + 3)) \
     -filer.localSocket="/tmp/seaweedfs-filer-$s3_grpc.sock" -s3.localSocket="/tmp/seaweedfs-s3-$s3_grpc.sock" >"$WORK/weed.log" 2>&1 &

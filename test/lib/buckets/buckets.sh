@@ -58,7 +58,7 @@
 . "$ROOT/test/lib/backup/s3.sh"
 
 # The first use may download Go, which is not possible in the test's own network.
-[ -n "${TRAINFS_S3_HELPER:-}" ] || TRAINFS_S3_HELPER=$("$ROOT/deploy/go" -C "$ROOT/test/lib/buckets/s3helper" tool -n s3helper)
+[ -n "${TRAINFS_S3_HELPER:-}" ] || TRAINFS_S3_HELPER=$("$ROOT/deploy/go" --as-is -C "$ROOT/test/lib/buckets/s3helper" tool -n s3helper)
 export TRAINFS_S3_HELPER
 unset "${!AWS_@}"
 export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null

@@ -17,9 +17,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const parallelPuts = 16
+
+var errInternal = errors.New("500 Internal Server Error")
 
 func main() {
 	if len(os.Args) < 3 {
@@ -87,12 +90,25 @@ func (b bucket) send(method, key, query string, headers []string, body io.Reader
 	defer response.Body.Close()
 	if response.StatusCode >= 300 {
 		text, _ := io.ReadAll(response.Body)
+		if response.StatusCode == http.StatusInternalServerError {
+			return fmt.Errorf("%s %s: %w %s", method, key, errInternal, text)
+		}
 		return fmt.Errorf("%s %s: %s %s", method, key, response.Status, text)
 	}
 	if method == http.MethodHead {
 		return response.Header.Write(output)
 	}
 	_, err = io.Copy(output, response.Body)
+	return err
+}
+
+// SeaweedFS fails some concurrent writes while it creates a volume.
+func retrying(send func() error) error {
+	err := send()
+	for attempt := 0; attempt < 40 && errors.Is(err, errInternal); attempt++ {
+		time.Sleep(500 * time.Millisecond)
+		err = send()
+	}
 	return err
 }
 
@@ -103,7 +119,9 @@ func (b bucket) putFile(key, path string) error {
 	}
 	defer file.Close()
 	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-		return b.send(http.MethodPut, key, "", nil, file, info.Size(), io.Discard)
+		return retrying(func() error {
+			return b.send(http.MethodPut, key, "", nil, io.NewSectionReader(file, 0, info.Size()), info.Size(), io.Discard)
+		})
 	}
 	data, err := io.ReadAll(file)
 	if err != nil {
@@ -113,7 +131,9 @@ func (b bucket) putFile(key, path string) error {
 }
 
 func (b bucket) put(key string, data []byte) error {
-	return b.send(http.MethodPut, key, "", nil, bytes.NewReader(data), int64(len(data)), io.Discard)
+	return retrying(func() error {
+		return b.send(http.MethodPut, key, "", nil, bytes.NewReader(data), int64(len(data)), io.Discard)
+	})
 }
 
 func (b bucket) putTree(prefix, top string) error {
