@@ -158,10 +158,21 @@ func (f *refresh) importAt(directory uint64, mdt int, entries []*pending) (again
 	return again, nil
 }
 
+// The MDT of a name does not know the origin of a file on another MDT, as after a migration of the directory.
 func (f *refresh) reportTaken(directory uint64, each *pending) {
-	if found, err := f.cluster.Lookup(directory, each.Name); err == nil && found.IsDirectory() {
+	found, err := f.cluster.Lookup(directory, each.Name)
+	var state protocol.Reply
+	if err == nil && !found.IsDirectory() {
+		state, _ = f.cluster.Call(found.Inode, protocol.Request{State: true})
+	}
+	switch origin := state.File.Origin; {
+	case err == nil && found.IsDirectory():
 		f.skip(each.Origin.Key, "a directory has that name")
-	} else {
+	case origin == each.Origin:
+	case origin.Bucket == each.Origin.Bucket && origin.Key == each.Origin.Key && !state.File.Dirty:
+		f.conflict(each.Origin.Key, "the object has changed, but the file is open for writing, or its name is on another MDT; "+
+			"remove the file, and refresh again")
+	default:
 		f.conflict(each.Origin.Key, "the file has changed here, or did not come from this object; it stays")
 	}
 }

@@ -227,6 +227,8 @@ func (f *refresh) removeIfGone(ctx context.Context, file protocol.File) error {
 		f.task.update(func(p *protocol.Progress) { p.Removed++ })
 	case errors.Is(err, syscall.EBUSY):
 		f.conflict(key, "the object is gone, but the file has changed or has hard links, and stays")
+	case errors.Is(err, syscall.EXDEV):
+		f.conflict(key, "the object is gone, but the file's name is on another MDT; remove the file")
 	case !errors.Is(err, syscall.ESTALE):
 		f.conflict(key, "the object is gone, but the file cannot be removed: "+err.Error())
 	}
