@@ -11,7 +11,7 @@ says() {
 
 # fields "KEY..." ARGUMENT...: those values of the object that tfs prints with --json. A key can be a path, as in buckets.0.link.
 fields() {
-  "$tfs" "${@:2}" --json | python3 -c '
+  "$tfs" "${@:2}" --json 2>>"$WORK/tfs.log" | python3 -c '
 import functools, json, sys
 top = json.load(sys.stdin)
 step = lambda value, key: value[int(key) if key.isdigit() else key]
