@@ -246,8 +246,9 @@ TEST_CASE("every command ends once, whatever the agents do", "[buckets]") {
     if (choice < 2) {
       commands.insert(scene.submit(subject));
     } else if (choice < 4) {
-      scene.submit(restoreOf(file, subject.bucket),
-                   choice == 2 ? Urgency::kReader : Urgency::kPrefetch);
+      const auto urgency = choice == 2 ? Urgency::kReader : Urgency::kPrefetch;
+      const auto task = scene.queue.submit(restoreOf(file, subject.bucket), urgency, scene.now);
+      REQUIRE((task.ok() || urgency == Urgency::kPrefetch));
     } else if (choice < 6) {
       for (const auto& task : scene.take(agent, 5, choice == 4)) runs.emplace_back(agent, task.run);
     } else if (choice < 9 && !runs.empty()) {
