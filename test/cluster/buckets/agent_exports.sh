@@ -46,10 +46,11 @@ fails_with conflict export_file theirs
 write raced <<<ours
 s3_fault hold kind=put
 export_file raced 2>raced.log &
+exporter=$!
 expect_soon 1 s3_count held
 put_object raced <(echo theirs)
 s3_clear
-! wait $! || fail "the export has overwritten a new object"
+! wait $exporter || fail "the export has overwritten a new object"
 grep -q conflict raced.log || fail "$(cat raced.log)"
 expect theirs get_object raced
 expect theirs get_object theirs

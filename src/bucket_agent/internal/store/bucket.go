@@ -82,7 +82,7 @@ func Open(settings config.Bucket) (*Bucket, error) {
 			o.BaseEndpoint = &settings.Endpoint
 		}
 		if !settings.Anonymous {
-			o.Credentials = markedProvider{sdk.Credentials}
+			o.Credentials, o.HTTPSignerV4 = markedProvider{sdk.Credentials}, &signer{}
 		}
 		// Uploads have Content-MD5, which more servers know than the SDK's newer checksums.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired

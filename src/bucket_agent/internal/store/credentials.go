@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 
@@ -51,6 +54,24 @@ func (p fileProvider) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	}
 	shared.Credentials.CanExpire, shared.Credentials.Expires = true, time.Now().Add(rereadCredentialsEvery)
 	return shared.Credentials, nil
+}
+
+// signer starts over for a new secret. The SDK's caches its key by the access key ID alone, and would miss a corrected secret.
+type signer struct {
+	mutex  sync.Mutex
+	secret string
+	inner  *v4.Signer
+}
+
+func (s *signer) SignHTTP(ctx context.Context, credentials aws.Credentials, request *http.Request, payloadHash, service, region string,
+	now time.Time, options ...func(*v4.SignerOptions)) error {
+	s.mutex.Lock()
+	if s.inner == nil || s.secret != credentials.SecretAccessKey {
+		s.secret, s.inner = credentials.SecretAccessKey, v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+	}
+	inner := s.inner
+	s.mutex.Unlock()
+	return inner.SignHTTP(ctx, credentials, request, payloadHash, service, region, now, options...)
 }
 
 // markedProvider lets classify tell a lack of credentials from a failed request to the bucket.
