@@ -65,7 +65,7 @@ s3_clear
 fails_with "Input/output error" cat "$data/changed"
 fails_with "Input/output error" cat "$data/missing"
 grep -q "s3://bucket/main/changed: the object has changed" "$log" || fail "the changed object is not named"
-grep -q "s3://bucket/main/missing: the object or its version no longer exists" "$log" || fail "the missing object is not named"
+grep -q "s3://bucket/main/missing: the object " "$log" || fail "the missing object is not named"
 for fault in ignore-range deny archived; do
   s3_fault $fault kind=get
   fails_with "Input/output error" cmp large "$data/large"

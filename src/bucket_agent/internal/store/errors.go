@@ -50,7 +50,7 @@ func (b *Bucket) failure(reason Reason, key, format string, args ...any) *Error 
 }
 
 func (b *Bucket) changed(key string) *Error {
-	return b.failure(Changed, key, "the object has changed since it was imported; run tfs bucket refresh")
+	return b.failure(Changed, key, "the object has changed since it was imported, or was deleted; run tfs bucket refresh")
 }
 
 // Server names the endpoint for a message.

@@ -189,7 +189,7 @@ func (s *stream) open(ctx context.Context) error {
 func (s *stream) get(ctx context.Context) error {
 	b, object := s.bucket, s.object
 	input := &s3.GetObjectInput{Bucket: &b.S3Bucket, Key: b.fullKey(object.Key), VersionId: optional(s.version)}
-	if object.Version == "" {
+	if s.version == "" { // Some servers compare the condition with the current version, instead of the named one.
 		input.IfMatch = quotedETag(object.ETag)
 	}
 	wantedRange := ""

@@ -3,9 +3,13 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"html"
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -181,7 +185,22 @@ func (p *proxy) relay(writer io.Writer, body io.Reader, kind string) {
 	}
 }
 
-// addExtraKeys appends them to the last page of a listing.
+var listedEntry = regexp.MustCompile(`<(?:Contents|Version)><Key>([^<]*)<`)
+
+func placeFor(key string, page []byte, isEncoded bool) int {
+	for _, found := range listedEntry.FindAllSubmatchIndex(page, -1) {
+		other := html.UnescapeString(string(page[found[2]:found[3]]))
+		if isEncoded {
+			other, _ = url.QueryUnescape(other)
+		}
+		if other > key {
+			return found[0]
+		}
+	}
+	return bytes.LastIndex(page, []byte("</List"))
+}
+
+// addExtraKeys sorts them into the last page of a listing.
 func (p *proxy) addExtraKeys(response *http.Response) {
 	p.mutex.Lock()
 	keys := p.extraKeys
@@ -190,17 +209,17 @@ func (p *proxy) addExtraKeys(response *http.Response) {
 		return
 	}
 	page, _ := io.ReadAll(response.Body)
-	if end := bytes.LastIndex(page, []byte("</List")); end >= 0 && !bytes.Contains(page, []byte("<IsTruncated>true")) {
+	if bytes.Contains(page, []byte("</List")) && !bytes.Contains(page, []byte("<IsTruncated>true")) {
 		element := "Contents"
 		if response.Request.URL.Query().Has("versions") {
 			element = "Version"
 		}
-		var more bytes.Buffer
 		for _, key := range keys {
-			fmt.Fprintf(&more, "<%s><Key>%s</Key><IsLatest>true</IsLatest><ETag>&quot;0&quot;</ETag><Size>1</Size></%[1]s>",
-				element, listedKey(key, bytes.Contains(page, []byte("<EncodingType>url"))))
+			isEncoded := bytes.Contains(page, []byte("<EncodingType>url"))
+			more := fmt.Sprintf("<%s><Key>%s</Key><IsLatest>true</IsLatest><ETag>&quot;0&quot;</ETag><Size>1</Size></%[1]s>",
+				element, listedKey(key, isEncoded))
+			page = slices.Insert(page, placeFor(key, page, isEncoded), []byte(more)...)
 		}
-		page = bytes.Join([][]byte{page[:end], more.Bytes(), page[end:]}, nil)
 	}
 	response.Header.Del("Content-Length")
 	response.Body = io.NopCloser(bytes.NewReader(page))
