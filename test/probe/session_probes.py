@@ -325,7 +325,8 @@ def probes_across(mdt: int) -> list[Probe]:
     ]
 
 
-ORIGIN = {"bucket": "probed", "key": "secret", "etag": "1", "sizeBytes": CONTENT_BYTES}
+# The object is empty, because the snapshot would wait for the data of a released file.
+ORIGIN = {"bucket": "probed", "key": "secret", "etag": "1"}
 # Each request of buckets.capnp that needs the admin key. bucket_keys.py sends them about released files.
 ADMIN_BUCKET_REQUESTS = {
     "status": None,
