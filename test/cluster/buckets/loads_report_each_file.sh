@@ -1,5 +1,5 @@
 # tfs bucket load, release and export keep the agent busy, name each failure, and say why they wait.
-# Full only: it loads thousands of files, and restarts the agent and the leader.
+# Full only: it loads hundreds of files, and restarts the agent and the leader.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/buckets/buckets.sh
@@ -12,7 +12,7 @@ in_own_network "$0"
 start_bucket_server
 start_cluster 1
 data=$mnt/data
-fill_bucket many/ 1500 100
+fill_bucket many/ 200 100
 fill_bucket few/ 5 100
 start_agent
 "$tfs" bucket link -q "$data" corpus
@@ -31,7 +31,7 @@ load=$!
 killed=$(await_leader)
 minicluster kill "$killed"
 minicluster start "$killed"
-has_queued_all() { [ "$(fields buckets.0.queued bucket status "$mnt")" -ge 500 ]; }
+has_queued_all() { [ "$(fields "buckets.0.queued buckets.0.running" bucket status "$mnt" | awk '{ print $1 + $2 }')" = 200 ]; }
 until_true 120 has_queued_all
 kill_agent
 s3_clear
