@@ -83,6 +83,7 @@ class Restoration {
       if (!options_.allowsPartial)
         throw Failure(error.code, reason + "; --partial restores the rest, and lists these files");
       warn_(reason);
+      lacksReleased_ = true;
     }
   }
 
@@ -137,6 +138,8 @@ class Restoration {
   }
 
   const RestoreTotals& totals() const { return totals_; }
+  // Because of the target, and not of the backup.
+  bool lacksReleased() const { return lacksReleased_; }
 
  private:
   std::ifstream openFetched(const StoredBackup& backup, const char* name,
@@ -230,6 +233,7 @@ class Restoration {
       totals_.withoutLayout += stage.withoutLayout();
     }
     const Failure ofReleased = restoreReleased();
+    if (ofReleased) lacksReleased_ = true;
     auto missing = plan_.lacking;
     std::string resticError;
     isPresent_.resize(tree_->size());
@@ -304,6 +308,7 @@ class Restoration {
   // Of the directories that are created again.
   std::map<backup::NodeId, std::optional<EntryAttributes>> attributes_;
   RestoreTotals totals_;
+  bool lacksReleased_ = false;
 };
 
 // A restore does without the lock if the source is not mounted or cannot be written.
@@ -372,9 +377,11 @@ void restoreBackup(const backup::Policy& policy, const BackupScope& scope,
   const size_t missing = restoration.totals().missing.size();
   if (missing == 0 && failure) throw Failure(failure);
   if (failure) warn(failure.message);
+  const char* advice = restoration.lacksReleased() ? "the reason for the released files is above"
+                                                   : "an older backup may have them: use --time";
   if (missing != 0)
-    throw Failure(EUCLEAN, "the restore lacks " + std::to_string(missing) +
-                               " of the entries; an older backup may have them: use --time");
+    throw Failure(EUCLEAN,
+                  "the restore lacks " + std::to_string(missing) + " of the entries; " + advice);
 }
 
 }  // namespace trainfs::tfs
