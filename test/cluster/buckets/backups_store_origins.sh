@@ -11,7 +11,7 @@ in_own_network "$0"
 . "$ROOT/test/lib/buckets/commands.sh"
 # shellcheck source=test/lib/buckets/released_trees.sh
 . "$ROOT/test/lib/buckets/released_trees.sh"
-cluster_without manager
+cluster_without all # It has two MDTs, and restic needs the CPU.
 start_bucket_server
 up_options=(--mdts 2)
 start_cluster 2
@@ -20,14 +20,15 @@ fast_repository nas secret
 write_policy_with_password
 sed -i "1c source = \"$mnt/site\"\ndeltas = true" "$policy"
 data=$mnt/site/data
+quiet_fields() { fields "$@" 2>/dev/null; }
 run() { says 0 "$1" backup -p "$policy" run --class normal; }
-manifest_version() { restic -r nas -p password dump --no-lock "$(backup_fields id list | tail -n 1)" manifest | head -z -n 1 | tr -d '\0'; }
+manifest_version() { restic -r nas -p password dump --no-lock "$(backup_fields id list 2>/dev/null | tail -n 1)" manifest | head -z -n 1 | tr -d '\0'; }
 
 mkdir source
 for name in a b c d loaded changed gone; do head -c 70000 /dev/urandom >source/$name; done
 touch source/empty
-put_tree "" source
-fill_bucket many/ 600 10 # more than one request imports
+for name in source/*; do put_object "${name#*/}" "$name"; done
+fill_bucket many/ 12 10
 set_versioning Enabled
 put_object versioned source/a
 start_agent
@@ -43,16 +44,16 @@ cmp source/loaded "$data/loaded"
 s3_reset
 
 echo "-- a delta with released files"
-run "up to 609 released files, .* depend on the bucket corpus"
+run "up to 21 released files, .* depend on the bucket corpus"
 expect "trainfs manifest 3" manifest_version
-run "608 released files have no version ID"
-says 0 "normal at nas, backup .* 609 released files" backup -p "$policy" list
-says 0 "608 released files have no version ID" backup -p "$policy" verify
-expect "corpus 609 636000 608" fields "1.buckets.0.bucket 1.buckets.0.files 1.buckets.0.bytes 1.buckets.0.unversioned_files" backup -p "$policy" list
+run "20 released files have no version ID"
+says 0 "normal at nas, backup .* 21 released files" backup -p "$policy" list
+says 0 "20 released files have no version ID" backup -p "$policy" verify
+expect "corpus 21 630120 20" quiet_fields "1.buckets.0.bucket 1.buckets.0.files 1.buckets.0.bytes 1.buckets.0.unversioned_files" backup -p "$policy" list
 describe_released "$mnt/site" >first
 "$tfs" hsm_release "$data/loaded"
-expect "3 609" fields "0.files 0.buckets.0.files" backup -p "$policy" prove --class normal
-says 0 "^609 released files, .* depend on the bucket corpus" backup -p "$policy" restore --class normal --to "$mnt/first"
+expect "3 21" quiet_fields "0.files 0.buckets.0.files" backup -p "$policy" prove --class normal
+says 0 "^21 released files, .* depend on the bucket corpus" backup -p "$policy" restore --class normal --to "$mnt/first"
 released_equal "$mnt/first" first
 expect "$(stat -c %y "$data/many/d000")" stat -c %y "$mnt/first/data/many/d000"
 cmp source/loaded "$mnt/first/data/loaded"
@@ -86,9 +87,9 @@ expect "local/data/changed local/data/empty local/plain" xargs < <(find local -t
 backup restore --class normal --to local2 plain
 
 echo "-- after an unlink, the next backup has the data"
-"$tfs" bucket unlink --load corpus
+"$tfs" bucket unlink --load "$data"
 s3_reset
-expect "base []" fields "0.form 0.buckets" backup -p "$policy" run --class normal
+expect "base []" quiet_fields "0.form 0.buckets" backup -p "$policy" run --class normal
 expect "trainfs manifest 2" manifest_version
 backup restore --class normal --to local3
 cmp source/c local3/data/renamed

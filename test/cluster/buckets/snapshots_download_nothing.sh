@@ -9,15 +9,15 @@ in_own_network "$0"
 . "$ROOT/test/lib/buckets/commands.sh"
 # shellcheck source=test/lib/buckets/released_trees.sh
 . "$ROOT/test/lib/buckets/released_trees.sh"
-cluster_without manager
+cluster_without all # It has two MDTs.
 start_bucket_server
 up_options=(--mdts 2)
 start_cluster 2
 mkdir source
 for name in a b c d e f g; do head -c 70000 /dev/urandom >source/$name; done
-put_tree old/ source
+for name in a b c d e f g; do put_object old/$name source/$name; done
 set_versioning Enabled
-put_tree new/ source
+for name in a b c d e f g; do put_object new/$name source/$name; done
 start_agent
 "$tfs" mkdir -i 0 "$mnt/data"
 "$tfs" mkdir -i 1 "$mnt/far"

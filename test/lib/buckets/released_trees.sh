@@ -4,6 +4,7 @@
 # describe_released DIRECTORY: the names, attributes and origins below it. It reads no data.
 describe_released() (
   cd "$1" || exit
+  export LC_ALL=C
   find . -mindepth 1 \( -type d -printf '%p %M %U %G\n' -o -printf '%p %M %U %G %s %T@ %n\n' \) | sort
   find . -mindepth 1 -print0 | sort -z | xargs -0 getfattr -h -d -m '^(user|security|system\.posix)'
   "$tfs" find . -L released -print0 | sort -z | xargs -0 -r "$tfs" hsm_state --json |
