@@ -17,8 +17,9 @@ TEST_CASE("a request keeps its fields through JSON") {
       R"({"status":true})", R"({"checkExport":18446744073709551615})", R"({"report":[]})",
       R"({"unlink":"a\u0000\"é"})",
       R"({"submit":{"bucket":"b","kind":"refresh","task":7,"waitMilliseconds":0}})",
-      R"({"importFiles":{"entries":[{"exported":true,"mtimeSeconds":-1,"name":"n",)"
-      R"("origin":{"key":"k","sizeBytes":5}}],"gid":0,"mdt":2,"mode":420,"uid":4294967295}})");
+      R"({"importFiles":{"entries":[{"exported":true,"mayReplace":false,"mtimeSeconds":-1,)"
+      R"("name":"n","origin":{"key":"k","sizeBytes":5}}],)"
+      R"("gid":0,"mdt":2,"mode":420,"uid":4294967295}})");
   capnp::MallocMessageBuilder message;
   REQUIRE(fromJson(text, message.initRoot<Request>()).empty());
   CHECK(toJson(BucketMessage<Request>(encodeBucketMessage(message)).get()) == text);
