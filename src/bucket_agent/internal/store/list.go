@@ -69,6 +69,7 @@ type Listing struct {
 	rank         limit.Rank
 	withVersions bool
 	next         position
+	settled      map[string]bool // the keys whose latest version or delete marker was on the previous page
 	IsComplete   bool
 }
 
@@ -108,7 +109,7 @@ func (l *Listing) objectsPage(ctx context.Context, count int32) ([]Object, error
 	return objects, l.advance(objects, page.IsTruncated, position{marker: aws.ToString(page.NextContinuationToken)})
 }
 
-// A key whose latest version is a delete marker has no version with IsLatest.
+// Only the first entry of a key counts. SeaweedFS also marks the version "null" as the latest.
 func (l *Listing) versionsPage(ctx context.Context) ([]Object, error) {
 	b := l.bucket
 	page, err := call(ctx, b, l.rank, "list", "", func(r *request) (*s3.ListObjectVersionsOutput, error) {
@@ -120,6 +121,12 @@ func (l *Listing) versionsPage(ctx context.Context) ([]Object, error) {
 		return nil, err
 	}
 	objects := make([]Object, 0, len(page.Versions))
+	settled := map[string]bool{}
+	for _, marker := range page.DeleteMarkers {
+		if aws.ToBool(marker.IsLatest) {
+			settled[aws.ToString(marker.Key)] = true
+		}
+	}
 	response, _ := middleware.GetRawResponse(page.ResultMetadata).(*smithyhttp.Response)
 	isSeaweedFS := response != nil && strings.HasPrefix(response.Header.Get("Server"), "SeaweedFS")
 	for _, each := range page.Versions {
@@ -127,11 +134,13 @@ func (l *Listing) versionsPage(ctx context.Context) ([]Object, error) {
 		if isSeaweedFS && plainVersion(each.VersionId) == "" && strings.Contains(plainETag(each.ETag), "-") {
 			each.ETag = nil
 		}
-		if aws.ToBool(each.IsLatest) {
+		if key := aws.ToString(each.Key); aws.ToBool(each.IsLatest) && !settled[key] && !l.settled[key] {
+			settled[key] = true
 			objects = append(objects, Object{Key: decodedKey(each.Key, page.EncodingType), Version: plainVersion(each.VersionId),
 				ETag: plainETag(each.ETag), SizeBytes: aws.ToInt64(each.Size), Modified: aws.ToTime(each.LastModified)})
 		}
 	}
+	l.settled = settled
 	return objects, l.advance(objects, page.IsTruncated,
 		position{decodedKey(page.NextKeyMarker, page.EncodingType), aws.ToString(page.NextVersionIdMarker)})
 }

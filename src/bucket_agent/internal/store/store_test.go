@@ -63,7 +63,7 @@ func TestListingOfEncodedVersions(t *testing.T) {
 		fmt.Fprint(w, "<ListVersionsResult><EncodingType>url</EncodingType>")
 		if r.URL.Query().Get("key-marker") == "p/a b+" && r.URL.Query().Get("version-id-marker") == "2" {
 			fmt.Fprint(w, `<IsTruncated>false</IsTruncated><Version><Key>p/a+b%2B</Key><VersionId>1</VersionId></Version>
-				<DeleteMarker><Key>p/c</Key><IsLatest>true</IsLatest></DeleteMarker><Version><Key>p/c</Key></Version>
+				<DeleteMarker><Key>p/c</Key><IsLatest>true</IsLatest></DeleteMarker><Version><Key>p/c</Key><IsLatest>true</IsLatest></Version>
 				<Version><Key>p/d</Key><VersionId>null</VersionId><IsLatest>true</IsLatest></Version>`)
 		} else {
 			fmt.Fprint(w, `<IsTruncated>true</IsTruncated><NextKeyMarker>p/a+b%2B</NextKeyMarker><NextVersionIdMarker>2</NextVersionIdMarker>
