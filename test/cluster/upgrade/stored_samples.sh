@@ -87,7 +87,7 @@ restored 9
 .snapshots/kept/removed 13" bucket_flags -- * .snapshots/kept/removed
   expect $'restored\ndirty\nchanged\nexported' cat restored dirty exported
   expect $'9\n13' stat -c %s released late
-  expect 195 awk 'END { print $1 }' large
+  expect 1 grep -c '^195 ' large
 )
 bucket_flags() {
   "$tfs" hsm_state --json "$@" | python3 -c 'import json, sys; [print(each["path"], each["flags"]) for each in map(json.loads, sys.stdin)]'
@@ -152,6 +152,8 @@ fi
 has_its_contents
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
+# The idle session of the dead process would block a higher level for minutes.
+[ "$filled_at" -lt 12 ] || [[ $name != *-crashed.* ]] || "$tfs" clients evict "$(grep -Eom1 '[^ "]+:python3\[[0-9]+\]' <("$tfs" clients --json "$mnt"))" "$mnt"
 "$tfs" upgrade "$mnt" >/dev/null
 until_true 60 levels_are "13/13 13/13"
 echo written >"$mnt/new/file"
