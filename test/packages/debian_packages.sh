@@ -12,7 +12,7 @@ mkdir "$WORK/later"
 for package in "$packages"/*.deb; do
   version=$(dpkg-deb --field "$package" Version)
   dpkg-deb --raw-extract "$package" "$WORK/unpacked"
-  sed -i "s/$version/&+later/" "$WORK/unpacked/DEBIAN/control"
+  sed -i "s/$version/&+later/g" "$WORK/unpacked/DEBIAN/control"
   dpkg-deb -Znone --build "$WORK/unpacked" "$WORK/later" >/dev/null
   rm -r "$WORK/unpacked"
 done
@@ -24,7 +24,7 @@ start_container "$release"
 apt_install python3
 cp -R "$ROOT/deploy/ansible/collections/ansible_collections/trainfs/cluster/plugins/module_utils" "$WORK/"
 inside sh -c 'rm -r /var/lib/apt/lists/*'
-enter -- env PYTHONPATH="$WORK" python3 -B - "$packages"/trainfs-{server,tools}_*.deb <<'END'
+enter -- env PYTHONPATH="$WORK" python3 -B - "$packages"/{trainfs-{bucket-agent,server,tools},libtrainfs1}_*.deb <<'END'
 import sys
 from module_utils import daemons, unpacked
 with unpacked.unpack(sys.argv[1:]) as programs:
@@ -50,6 +50,7 @@ units_find_their_programs /usr/lib/systemd/system
 expect "" inside find /etc/systemd -name 'trainfs*'
 start_and_mount
 library_reads libtrainfs.so.1
+agent_starts /usr/share/doc/trainfs/third-party
 servers=$(inside trainfs-minicluster status)
 start_reader
 
@@ -88,10 +89,10 @@ in_chroot dpkg --install "$WORK"/later/*.deb
 
 echo "-- removal and purge"
 inside sh -c 'echo secret >/etc/trainfs/other.key; echo "# mine" >/etc/trainfs/oss0.toml'
-inside dpkg --remove trainfs-client trainfs-server trainfs-tools trainfs-{client,server,tools}-dbgsym | tee "$WORK/said"
+inside dpkg --remove trainfs-bucket-agent trainfs-client trainfs-server trainfs-tools trainfs-{client,server,tools}-dbgsym | tee "$WORK/said"
 said "  /mnt/fstab"
 said "remove the trainfs lines from /etc/fstab"
-inside dpkg --purge trainfs-client trainfs-server trainfs-tools libtrainfs-dev libtrainfs1{,-dbgsym}
+inside dpkg --purge trainfs-bucket-agent trainfs-client trainfs-server trainfs-tools libtrainfs-dev libtrainfs1{,-dbgsym}
 # A client that crashes now has no installed program to start from.
 for name in $(inside sh -c 'grep -lx trainfs-client /proc/[0-9]*/comm'); do inside bash -c "kill -KILL ${name//[^0-9]/}" && crashed=yes; done
 [ -n "${crashed:-}" ] || fail "no client was running"

@@ -88,6 +88,16 @@ start_and_mount() {
   inside mount -o remount /mnt/fstab
 }
 
+# The agent needs no reachable bucket to start, and sends it no request.
+agent_starts() { # LICENSE_DIRECTORY
+  printf '[default]\naws_access_key_id = id\naws_secret_access_key = secret\n' >"$WORK/credentials"
+  printf '[bucket.corpus]\nurl = "s3://bucket"\nendpoint = "http://127.0.0.1:8333"\ncredentials-file = "credentials"\n' >"$WORK/bucket.toml"
+  inside env AWS_EC2_METADATA_DISABLED=true trainfs-minicluster start agent0 --config "$WORK/bucket.toml"
+  grep -E '^  agent +[^ ]+:[0-9]+$' <(inside tfs bucket status corpus /mnt/trainfs) || fail "tfs bucket status lacks the agent"
+  inside grep -q "Apache License" "$1/go/github.com_aws_aws-sdk-go-v2.txt"
+  inside grep -q "Go Authors" "$1/go/go.txt"
+}
+
 unmount_and_stop() {
   inside umount /mnt/trainfs /mnt/fstab
   inside trainfs-minicluster down

@@ -46,6 +46,7 @@ inside /opt/trainfs/setup
 start_and_mount
 run_readme_example
 library_reads /opt/trainfs/lib/libtrainfs.so.1
+agent_starts /opt/trainfs/share/doc/trainfs/third-party
 echo "-- upgrade"
 start_reader
 unpack /opt/trainfs

@@ -30,7 +30,7 @@ for owner, port in {"mds listen": 7171, "data-listen": 7180, "web-listen": 7170,
 for path in sorted(root.glob("systemd/*.toml.in")):
     for key, port in examples(path):
         claim(key if key in ("data-listen", "web-listen") else f"{path.name.split('.')[0]} {key}", port, path)
-assert sum(owner.endswith("metrics-listen") for owner, _ in owners.values()) == 4, owners
+assert sum(owner.endswith("metrics-listen") for owner, _ in owners.values()) == 5, owners
 for folder in ("docs", "man", "deploy"):
     for path in sorted((root / folder).rglob("*")):
         if path.is_file() and path.suffix != ".go":

@@ -20,6 +20,8 @@ wanted = """
 /usr/share/bash-completion/completions/trainfs-minicluster /usr/share/zsh/vendor-completions/_trainfs-minicluster
 /sbin/mount.fuse.trainfs /usr/lib/sysusers.d/trainfs.conf
 /usr/sbin/trainfs-gateway /usr/lib/systemd/system/trainfs-gateway@.service /etc/trainfs/gateway.toml.example
+/usr/lib/systemd/system/trainfs-bucket-agent@.service /etc/trainfs/bucket-agent.toml.example
+/usr/lib/sysusers.d/trainfs-bucket-agent.conf /usr/sbin/trainfs-bucket-agent
 /usr/include/trainfs.h
 /etc/trainfs/server-user.conf.example /etc/trainfs/manager-user.conf.example
 /usr/share/doc/trainfs/README.md /usr/share/doc/trainfs/LICENSE /usr/share/doc/trainfs/docs""".split()
@@ -39,8 +41,15 @@ for each in mds oss; do
 done
 sed 's/^#\([a-z-]* = \)/\1/' "$WORK/build/systemd/gateway.toml.example" >"$WORK/gateway.toml"
 expect "$WORK/gateway.toml is valid" "$build/src/gateway/trainfs-gateway" "--config=$WORK/gateway.toml" --check-config
+agent=$build/src/bucket_agent/trainfs-bucket-agent
+printf '[default]\naws_access_key_id = id\naws_secret_access_key = secret\n' >"$WORK/corpus.credentials"
+sed -E "/^#(anonymous|instance-metadata)/d; s/^#([a-z-]* = )/\1/; s,/etc/trainfs,$WORK," "$WORK/build/systemd/bucket-agent.toml.example" >"$WORK/agent.toml"
+expect "$WORK/agent.toml is valid" "$agent" "--config=$WORK/agent.toml" --check-config
 command -v systemd-analyze >/dev/null || { skip_part "there is no systemd-analyze: the units are not verified"; exit; }
 mkdir "$WORK/units"
+sed "s|/usr/sbin/trainfs-bucket-agent|$agent|" "$WORK/build/systemd/trainfs-bucket-agent@.service" >"$WORK/units/trainfs-bucket-agent@test.service"
+said=$(systemd-analyze verify --man=no "$WORK/units/trainfs-bucket-agent@test.service" 2>&1) || fail "systemd-analyze: $said"
+[[ $said != *trainfs-bucket-agent* ]] || fail "$said"
 for each in mds oss; do
   for unit in "trainfs-$each" "trainfs-$each-mount"; do
     sed "s|/usr/sbin/trainfs-$each|$build/src/$each/trainfs-$each|" "$WORK/build/systemd/$unit@.service" \

@@ -19,6 +19,7 @@ build_debs() {
   add_license "$raft" "$files/usr/share/doc/trainfs/third-party"
   dpkg-query -W -f 'raft:Source=${source:Package} (= ${source:Version})\n' "$raft" >"$source/debian/raft.substvars"
 
+  has_agent || perl -00 -ni -e 'print unless /^Package: trainfs-bucket-agent$/m' "$source/debian/control"
   describe_source "$source/debian"
   # Without debian/rules clean, which would delete debian/tmp.
   (cd "$source" && dpkg-buildpackage --build=binary --no-pre-clean --no-sign --no-check-builddeps)

@@ -27,7 +27,15 @@ stage() {
   [ "$PREFIX" != /usr ] || mv "$STAGE"/share/zsh/{vendor-completions,site-functions}
   install -D -m 644 "$ROOT/packaging/needrestart.conf" "$STAGE/etc/needrestart/conf.d/trainfs.conf"
   stage_licenses "$STAGE/share/doc/trainfs/third-party"
+  if has_agent; then
+    stage_go_licenses "$STAGE/share/doc/trainfs/third-party/go"
+  else
+    find "$STAGE"/{etc,lib,share/man} -name '*bucket-agent*' -delete
+  fi
 }
+
+# A build without Go lacks it.
+has_agent() { [ -e "$STAGE/sbin/trainfs-bucket-agent" ]; }
 
 # copy_stage DIRECTORY PREFIX: a copy whose units and examples name the programs below PREFIX.
 copy_stage() {
@@ -45,6 +53,27 @@ stage_licenses() { # DIRECTORY
   cp "$TOOLS"/dev/deps.d/libfuse-*.patch "$1/"
   find "$DEPS_SOURCES" -name '*.tar.gz' -printf '%f\n' | sort | sed -E 's/_/ /; s/\.orig.*//' >"$1/sources.txt"
   for package in "${HEADER_PACKAGES[@]}"; do add_license "$package" "$1"; done
+}
+
+# One file for Go's runtime, and one for each module that is linked into the agent.
+stage_go_licenses() { # DIRECTORY
+  local go=("$ROOT/deploy/go" --as-is -C "$ROOT/src/bucket_agent") modules module version directory texts
+  mkdir "$1"
+  directory=$("${go[@]}" env GOROOT)
+  if [ -e "$directory/LICENSE" ]; then
+    cp --no-preserve=mode "$directory/LICENSE" "$1/go.txt"
+  else
+    cp "/usr/share/doc/$(package_of "$directory/bin/go" | cut -d: -f1)/copyright" "$1/go.txt"
+  fi
+  "${go[@]}" env GOVERSION | sed 's/^go/go /' >"$1/sources.txt"
+  modules=$("${go[@]}" list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}' . | sort -u | grep .)
+  while read -r module version directory; do
+    texts=$(cd "$directory" && find . -type f -regextype egrep -iregex '.*/(LICEN[CS]E|COPYING|NOTICE|PATENTS)(\.txt|\.md)?' -print0 |
+      sort -z | xargs -0 -r tail -v -n +1)
+    [ -n "$texts" ] || die "the Go module $module has no license file"
+    printf '%s\n' "$texts" >"$1/${module//\//_}.txt"
+    echo "$module $version" >>"$1/sources.txt"
+  done <<<"$modules"
 }
 
 # add_license DEBIAN_PACKAGE DIRECTORY: copies its license, and notes its source package in sources.txt.

@@ -7,22 +7,24 @@
 can_build_tarball() { [ "$(debian_release)" = 12 ]; }
 
 build_tarball() {
-  local name=trainfs-$PACKAGE_VERSION tree programs libraries libtrainfs
+  local name=trainfs-$PACKAGE_VERSION tree programs libraries libtrainfs agent=()
   tree=$WORK/$name
   copy_stage "$tree" /usr/local # where `setup` links the programs
   install -m 755 "$ROOT/packaging/tarball/setup" "$tree/"
-  mapfile -t programs < <(elf_files "$tree")
+  mapfile -t programs < <(elf_files "$tree" | grep -v '/trainfs-bucket-agent$')
+  ! has_agent || agent=("$tree/sbin/trainfs-bucket-agent") # Apart from glibc, it loads only libtrainfs.
   libtrainfs=$(realpath "$tree/lib/libtrainfs.so")
-  strip --strip-unneeded "${programs[@]}" "$libtrainfs"
-  bundle_libraries "$tree" "${programs[@]}"
+  strip --strip-unneeded "${programs[@]}" "${agent[@]}" "$libtrainfs"
+  bundle_libraries "$tree" "${programs[@]}" "$libtrainfs"
   libraries=("$tree"/lib/trainfs/*)
   # Unlike RUNPATH, RPATH takes precedence over LD_LIBRARY_PATH, which on clusters often names other builds.
   set_rpath "\$ORIGIN/../lib/trainfs" "${programs[@]}"
   set_rpath "\$ORIGIN" "${libraries[@]}"
   set_rpath "\$ORIGIN/trainfs" "$libtrainfs"
-  check_host_symbols "${programs[@]}" "${libraries[@]}" "$libtrainfs" ||
+  set_rpath "\$ORIGIN/../lib" "${agent[@]}"
+  check_host_symbols "${programs[@]}" "${agent[@]}" "${libraries[@]}" "$libtrainfs" ||
     die "the tarball would not run on RHEL 9; call the functions above through syscall(2), or avoid them"
-  check_resolution "$tree" "${programs[@]}" "$libtrainfs"
+  check_resolution "$tree" "${programs[@]}" "${agent[@]}" "$libtrainfs"
   tar -C "$WORK" --sort=name --owner=0 --group=0 --numeric-owner --mode=go-w,a+rX \
     -czf "$RESULTS/$name-linux-$(uname -m).tar.gz" "$name"
 }
