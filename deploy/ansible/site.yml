@@ -37,7 +37,7 @@
         step: keys
 
 - name: Start the servers
-  hosts: ~trainfs_(mds|oss|managers)$
+  hosts: ~trainfs_(mds|oss|managers|bucket_agents)$
   gather_facts: false
   tasks:
     - name: Replicate the metadata
@@ -45,12 +45,12 @@
         step: replica
       throttle: 1
 
-    - name: Format and start OSTs and managers
+    - name: Format and start OSTs, managers and bucket agents
       trainfs.cluster.host:
         step: servers
 
 - name: Restart servers whose configuration has changed
-  hosts: ~trainfs_(mds|oss|managers)$
+  hosts: ~trainfs_(mds|oss|managers|bucket_agents)$
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -66,7 +66,7 @@
   hosts: trainfs_*
   gather_facts: false
   tasks:
-    - name: Wait for the OSTs
+    - name: Wait for the OSTs and the bucket agents
       trainfs.cluster.admin:
         step: complete
       delegate_to: "{{ tfs_plan.admin }}"

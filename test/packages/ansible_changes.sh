@@ -75,7 +75,9 @@ play_fails retire.yml -e trainfs_retire=store1
 play_said "the copies are on 3 racks, and 2 would be left" "2 of 3 replicas" "one of 2 managers"
 changed_nothing
 edit -e 's|^    store\[1:3\]:|    store[1:4]:|' -e 's|^    gpu.*|&\n    store3:|'
+add_agent store3
 play site.yml
+has_agent store3 || fail "tfs bucket status lacks the new agent"
 break_ost store3 /dev/vde
 rebuild_elsewhere 7
 play retire.yml -e trainfs_retire=store3

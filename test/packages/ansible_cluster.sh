@@ -8,6 +8,7 @@ build_packages debs
 prepare_control "$packages"
 example_cluster "$packages"
 [ "$(wc -l <"$inventory")" -lt 25 ] || fail "the inventory is too long"
+add_agent store3
 
 echo "-- all mistakes are named together, and nothing changes"
 cp "$inventory" "$WORK/good.yml"
@@ -17,11 +18,12 @@ on store1 mkfs.xfs -q /dev/vde
 on store2 sh -ec 'echo precious | dd of=/dev/vde bs=1M seek=2 conv=fsync status=none; mkdir /srv/full; touch /srv/full/file'
 edit -e 's|store1: {.*|store1: {trainfs_rack: r1, trainfs_osts: [/dev/vde, /dev/vdb, /dev/vdz]}|' \
   -e 's|store2: {.*|store2: {trainfs_rak: r2, trainfs_osts: [/dev/vde, /srv/full, /dev/vdc, /dev/disk/by-id/store2-vdc]}|' \
-  -e 's/trainfs_managers/trainfs_manager/'
+  -e 's/trainfs_managers/trainfs_manager/' -e 's/ endpoint:/ endpiont:/'
 play_fails site.yml
 play_said "Nothing has been changed" "store1: /dev/vde holds data (xfs)" "store1: /dev/vdb is listed twice" \
   "store1: /dev/vdz does not exist" "store2: /dev/vde holds unknown data" "store2: /srv/full is not empty" \
-  "is the same disk as /dev/vdc" "did you mean trainfs_rack?" "store2: trainfs_rack is missing" "did you mean trainfs_managers?"
+  "is the same disk as /dev/vdc" "did you mean trainfs_rack?" "store2: trainfs_rack is missing" "did you mean trainfs_managers?" \
+  "store3: trainfs_buckets or" endpiont
 changed_nothing
 cp "$WORK/good.yml" "$inventory"
 play_fails site.yml --limit '!store3'
@@ -45,6 +47,12 @@ expect trainfs.key keys_on gpu1
 on store1 grep -qE '^targets = \["UUID=[^"]*", "UUID=' /etc/trainfs/oss0.toml
 on gpu1 tfs osts -v | grep 'ACTIVE store3 .* rack=r3'
 for port in 7169 7178 7179; do on gpu1 curl --fail --silent --output /dev/null "http://store2:$port/metrics"; done
+has_agent store3 || fail "tfs bucket status lacks the agent"
+on gpu1 curl --fail --silent --output /dev/null http://store3:7177/metrics
+# shellcheck disable=SC2016 # The inner shell expands it.
+expect trainfs-bucket-agent on store3 sh -c 'ps -o user:32= -p "$(systemctl show -P MainPID trainfs-bucket-agent@bucket-agent)" | xargs'
+expect $'600 trainfs-bucket-agent\n600 trainfs-bucket-agent' on store3 stat -c '%a %U' /etc/trainfs/bucket-agent.{key,credentials}
+expect "" on store2 find /etc/trainfs -name '*.credentials'
 
 echo "-- a second run changes nothing, in whatever order the disks are"
 edit 's|/dev/vdc, /dev/vdd|/dev/vdd, /dev/vdc|'
@@ -68,7 +76,7 @@ edit 's|^    ansible_user.*|&\n    trainfs_manager_config: {alert-webhook: ["htt
 play_fails site.yml
 play_said "store1, store2, store3: trainfs_oss_config:"
 changed_nothing
-edit /workres/d
+edit -e /workres/d -e s/bucket-secret-1/bucket-secret-2/
 switch_off store3
 play_fails site.yml -e trainfs_wait_seconds=3
 play_said "cannot be stopped safely"
@@ -77,7 +85,9 @@ switch_on store3
 on store1 tfs health --wait 5m $source
 until_true 60 on store1 tfs mds transfer store2 $source
 play site.yml
-expect "mds:store1 mds:store3 mds:store2 manager:store1 manager:store2" restart_order
+expect "mds:store1 mds:store3 mds:store2 manager:store1 manager:store2 bucket-agent:store3" restart_order
+on store3 grep -q bucket-secret-2 /etc/trainfs/bucket-agent.credentials
+! on store3 journalctl --quiet --grep bucket-secret || fail "the credentials of a bucket are in the journal"
 on store2 grep -q secret-token /etc/trainfs/manager.toml
 ! grep -l secret-token "$WORK"/play-*.log || fail "the address of a webhook is in a log"
 ! on store2 journalctl --quiet --grep 'PRIVATE KEY' || fail "a key is in the journal"
@@ -91,5 +101,6 @@ for name in store{3..1}; do boot_host "$name"; done
 for name in gpu1 gpu2; do until_true 180 is_mounted $name; done
 on store1 tfs health --wait 5m $source
 data_is_intact gpu1
+until_true 120 has_agent store3
 play site.yml
 changed_nothing

@@ -46,6 +46,7 @@ echo "-- only upgrade.yml upgrades, and not while redundancy is lacking"
 play site.yml
 play_said "it keeps its version"
 changed_nothing
+add_agent gpu2 # The old release has none.
 on store3 systemctl stop trainfs-oss@oss0
 try_play upgrade.yml &
 waiting_run=$! plays=$((plays + 1))
@@ -77,7 +78,7 @@ expect "mds:store2 mds:store3 mds:store1 oss:store1 oss:store2" restart_order
 on store2 sed -i /unknown-key/d /etc/trainfs/oss0.toml
 job_goes_on
 play upgrade.yml
-play_said "OST 1 has failed, but no data depends on it"
+play_said "OST 1 has failed, but no data depends on it" "gpu2: it has no bucket agent yet"
 expect True lock_field released
 expect "oss:store2 oss:store3 manager:store1 manager:store2" restart_order
 for name in store{1..3} gpu{1,2}; do expect "" replaced_on "$name"; done
@@ -91,6 +92,16 @@ expect "" restart_order
 [ "$(level)" -ge 13 ] || fail "the level is $(level)"
 repair_ost store1 /dev/vdd
 job_goes_on
+
+echo "-- site.yml adds only the agent, and the next upgrade restarts it"
+play site.yml
+expect "" restart_order
+has_agent gpu2 || fail "tfs bucket status lacks the agent"
+expect "bucket-agent.key trainfs.key" keys_on gpu2
+on gpu2 sh -ec 'cd /usr/sbin; cp trainfs-bucket-agent new; mv new trainfs-bucket-agent'
+play upgrade.yml -e trainfs_fsck=false
+expect bucket-agent:gpu2 restart_order
+until_true 60 has_agent gpu2
 play site.yml
 changed_nothing
 play site.yml -e trainfs_write_behind=true

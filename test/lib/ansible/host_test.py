@@ -6,9 +6,10 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from plugins.module_utils import cluster, daemons, disks, mounts, system, waiting
+from plugins.module_utils import bucket_agent, cluster, daemons, disks, mounts, system, waiting
+from plugins.plugin_utils.buckets import credentials_text, parse_buckets
 from plugins.plugin_utils.inventory import Host
-from plugins.plugin_utils.package_files import installation
+from plugins.plugin_utils.package_files import installation, read_offer
 from plugins.plugin_utils.variables import settings_of, toml_text
 
 
@@ -109,6 +110,17 @@ class HostTest(unittest.TestCase):
         with self.assertRaises(ValueError):
             settings_of("manager")({"a = 1\nb": 2})
 
+    def test_credentials_stay_out_of_the_configuration(self):
+        secrets = {"AWS_ACCESS_KEY_ID": "id", "secret_access_key": "#s=/+\n"}
+        buckets = {"a.b": {"url": 's3://a/"\n[x]', **secrets}, "open": {"url": "s3://o", "anonymous": True}}
+        host = Host("a", {"bucket-agent"}, buckets=parse_buckets(buckets), bucket_agent_config={"encrypt": True})
+        text = host.settings("s:/trainfs")["bucket-agent"]
+        own = {"url": buckets["a.b"]["url"], "credentials-file": str(bucket_agent.CREDENTIALS), "profile": "a.b"}
+        self.assertEqual(tomllib.loads(text)["bucket"], {**buckets, "a.b": own})
+        self.assertTrue(tomllib.loads(text)["encrypt"])
+        self.assertEqual(bucket_agent.configured_buckets(text), ["a.b", "open"])
+        self.assertEqual(credentials_text(host.buckets), "[a.b]\naws_access_key_id=id\naws_secret_access_key=#s=/+\n")
+
     def test_a_server_stops_only_if_its_chains_are_complete(self):
         states = {0: "serving", 1: "serving", 2: "syncing"}
         chain = {"chain": "3-1", "copies": 3, "members": [{"ost": ost, "state": it} for ost, it in states.items()]}
@@ -131,3 +143,11 @@ class HostTest(unittest.TestCase):
         self.assertEqual(len(installation(host, old, True)["files"]), 2)
         host.roles.add("manager")
         self.assertIn("run upgrade.yml first", installation(host, old, False))
+        host.roles = {"bucket-agent"}
+        self.assertIn("its release is too old", installation(host, bare, False))
+        for name in ("trainfs-bucket-agent", "libtrainfs1"):
+            (self.work / f"{name}_2+deb12_amd64.deb").touch()
+        read_offer.cache_clear()
+        wanted = ["trainfs-tools", "trainfs-bucket-agent", "libtrainfs1"]
+        self.assertEqual(list(installation(host, bare, False)["versions"]), wanted)
+        self.assertEqual(list(installation(host, old, True)["versions"]), list(old["versions"]))

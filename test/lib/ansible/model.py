@@ -8,6 +8,7 @@ from plugins.plugin_utils.key_plan import needed_keys
 from plugins.plugin_utils.planning import Observations
 
 KEY_NAMES = ("admin", "server", "client", "manager")
+BUCKET = {"url": "s3://b/p", "access_key_id": "id", "secret_access_key": "hunter2"}
 
 
 def key(name, generation=1, **more):
@@ -41,7 +42,7 @@ class Model:
         return Inventory({**self.groups, "all": list(self.variables)}, self.variables)
 
     def survey_bare(self, name):
-        programs = ["trainfs-tools", "trainfs-client", "trainfs-server"]
+        programs = ["trainfs-tools", "trainfs-client", "trainfs-server", "trainfs-bucket-agent"]
         daemon = {**dict.fromkeys(("configured", "foreign", "of_another", "current", "enabled"), False), "problem": ""}
         unknown = dict.fromkeys(("replaced", "mounted", "in_fstab", "refusal", "in_doubt"))
         self.surveys[name] = {
@@ -50,7 +51,7 @@ class Model:
             "packages": {"versions": {}, "programs": programs, "has_xfsprogs": True},
             "disks": {kind: list(map(blank, names)) for kind, names in self.inventory().host(name).disks.items()},
             "formatted": {},
-            "daemons": {kind: dict(daemon) for kind in INSTANCES},
+            "daemons": {kind: {**daemon, "buckets": []} for kind in INSTANCES},
             "units": {},
             "configured_osts": [],
             "keys": {},
@@ -63,6 +64,13 @@ class Model:
         self.variables[name] = {"trainfs_osts": ["/dev/a"], "trainfs_rack": rack}
         self.survey_bare(name)
 
+    def add_agent(self, name, **buckets):
+        self.groups.setdefault("trainfs_bucket_agents", []).append(name)
+        self.variables.setdefault(name, {})["trainfs_buckets"] = buckets or {"corpus": dict(BUCKET)}
+        if name not in self.surveys:
+            self.survey_bare(name)
+        return self
+
     def make_client(self, name):
         """Takes all other roles from the host, in the inventory only."""
         for members in self.groups.values():
@@ -73,19 +81,22 @@ class Model:
 
     def deploy(self):
         """As site.yml leaves it, with s1 as the leader."""
+        key_names = KEY_NAMES + ("bucket-agent",) * ("trainfs_bucket_agents" in self.groups)
         self.cluster = {
             "fs_uuid": "fs",
             "replicas": [],
             "osts": [],
             "removed": [],
-            "keys": [key(name, state="valid") for name in KEY_NAMES],
+            "keys": [key(name, state="valid") for name in key_names],
+            "linked_buckets": [],
             "parameters": {"copies": 3, "write-behind": 1},
             "level": 13,
             "highest_level": 13,
         }
         for name, survey in self.surveys.items():
             host = self.inventory().host(name)
-            survey["keys"] = {each: key(each) for each in needed_keys(host)}
+            survey["keys"] = {each: key(each) for each in needed_keys(host) if each in key_names}
+            survey["daemons"]["bucket-agent"]["buckets"] = list(host.buckets)
             for kind in host.roles - {"client"}:
                 survey["daemons"][kind].update(configured=True, current=True, enabled=True)
                 survey["units"][unit_of(kind)] = False

@@ -4,10 +4,11 @@ import unittest
 
 from plugins.module_utils.system import Failure
 from plugins.plugin_utils.retire_plan import RetirePlanner
+from plugins.plugin_utils.run_lock import changes_servers
 from plugins.plugin_utils.site_plan import SitePlanner
 from plugins.plugin_utils.upgrade_plan import UpgradePlanner, require_all_upgraded
 
-from model import Model, blank, key, target
+from model import BUCKET, Model, blank, key, target
 
 
 class PlanTest(unittest.TestCase):
@@ -204,7 +205,7 @@ class RemovalTest(PlanTest):
         model.deploy().make_client("c1")
         self.refused(model, "c1:7171 is a replica")
         del model.cluster["replicas"][3]
-        wanted = {"remove": ["manager", "mds"], "remove_keys": ["admin", "manager", "server"]}
+        wanted = {"remove": ["manager", "mds"], "remove_keys": ["admin", "bucket-agent", "manager", "server"]}
         self.assertEqual(self.steps(model, "mount"), {"c1": wanted})
 
     def test_a_mount_that_does_not_respond_is_checked(self):
@@ -245,6 +246,84 @@ class KeyTest(PlanTest):
         model.surveys["c1"]["keys"]["client"] = {**key("client"), "id": "other", "authority": "other"}
         self.assertEqual(self.steps(model, "keys"), {})
         self.assertIn("c1", self.plan(model)["refusals"])
+
+
+class BucketAgentTest(PlanTest):
+    unit = "trainfs-bucket-agent@bucket-agent.service"
+
+    def test_mistakes_are_named_without_secrets(self):
+        model = Model().add_agent("s1").add_agent("s2", corpus={**BUCKET, "url": "s3://other"})
+        model.add_agent("s3", a={"secret-access-key": "hunter2"}, b={**BUCKET, "anonymous": True}, c={"url": "s3://c"})
+        model.add_agent("c1", a={"url": "s3://a", "secret-access-key:hunter2": None})
+        model.add_agent("a1", a={**BUCKET, "secret_access_key": "hunter2\n[b]", "ca-file": "ca.pem"})
+        model.groups["trainfs_bucket_agents"].append("c2")
+        self.refused(
+            model,
+            "s1, s2: these agents do not all have the same url for the bucket corpus",
+            "a has no url; a needs both",
+            "b needs exactly one of",
+            "c needs exactly one of",
+            "c1: trainfs_buckets has a malformed key for a",
+            "a needs ASCII text without spaces for secret-access-key",
+            "a needs an absolute path for ca-file",
+            "c2: trainfs_buckets is missing",
+        )
+        self.assertNotIn("hunter2", model.plan(SitePlanner)[1])
+        model.groups["trainfs_bucket_agents"] = []
+        self.refused(model, "the group trainfs_bucket_agents has no hosts")
+
+    def test_a_cluster_without_agents_has_no_key_for_them(self):
+        plan = self.plan(Model())
+        self.assertEqual(plan["admin_steps"]["prepare"]["request"], {"key_names": ["manager"]})
+        self.assertNotIn("bucket-agent", str(plan["host_steps"]))
+
+    def test_a_first_agent_joins(self):
+        model = Model().deploy().add_agent("a1")
+        plan = self.plan(model)
+        self.assertTrue(plan["again"])
+        self.assertIn("bucket-agent", plan["admin_steps"]["prepare"]["request"]["key_names"])
+        model.cluster["keys"].append(key("bucket-agent", state="valid"))
+        model.surveys["s1"]["keys"]["bucket-agent"] = key("bucket-agent")
+        plan = self.plan(model)
+        self.assertEqual(self.steps(model, "keys"), {name: {"names": ["bucket-agent"]} for name in ("a1", "s2", "s3")})
+        self.assertEqual(self.steps(model, "servers")["a1"]["start"], ["bucket-agent"])
+        self.assertEqual(plan["admin_steps"]["complete"]["request"]["agents"], {"a1": "a1"})
+        self.assertTrue(changes_servers(plan, set()))
+        self.assertNotIn("hunter2", str(plan))
+        model.cluster["level"] = 12
+        self.assertEqual(self.plan(model)["admin_steps"]["complete"]["request"]["agents"], {})
+
+    def test_only_a_change_restarts_it(self):
+        model = Model().add_agent("c1").deploy()
+        self.assertEqual((self.plan(model)["host_steps"], self.plan(model)["restarts"]), ({}, []))
+        model.surveys["c1"]["daemons"]["bucket-agent"]["current"] = False
+        self.assertEqual([each["unit"] for each in self.plan(model)["restarts"]], [self.unit])
+
+    def test_an_upgrade_restarts_it_last_if_it_exists(self):
+        model = Model().add_agent("a1").deploy().add_agent("c1")
+        for survey in model.surveys.values():
+            survey["units"] = dict.fromkeys(survey["units"], True)
+        plan, mistakes = model.plan(UpgradePlanner)
+        self.assertEqual((mistakes, plan["restarts"][-1]["unit"]), ("", self.unit))
+        self.assertEqual([each["host"] for each in plan["restarts"] if each["unit"] == self.unit], ["a1"])
+
+    def test_a_linked_bucket_keeps_an_agent(self):
+        model = Model().add_agent("c1").add_agent("c2").deploy()
+        model.cluster["linked_buckets"] = ["corpus"]
+        for retired, is_refused in (("c1", False), ("c1,c2", True)):
+            for variables in model.variables.values():
+                variables["trainfs_retire"] = retired
+            self.assertEqual("would lose its last agent" in model.plan(RetirePlanner)[1], is_refused)
+        model.make_client("c1")
+        self.assertEqual(
+            self.steps(model, "mount")["c1"], {"remove": ["bucket-agent"], "remove_keys": ["bucket-agent"]}
+        )
+        model.variables["c2"]["trainfs_buckets"] = {"renamed": BUCKET}
+        self.refused(model, "c1, c2: the bucket corpus is linked, and would lose its last agent")
+        model.cluster["linked_buckets"] = None
+        self.refused(model, "may be linked")
+        model.cluster["linked_buckets"] = []
+        self.plan(model)
 
 
 class UpgradeTest(PlanTest):

@@ -46,6 +46,24 @@ example_cluster() {
   sed "s|trainfs_packages: .*|trainfs_packages: $1|" "$ROOT/deploy/ansible/inventory.example.yml" >"$inventory"
 }
 
+# add_agent HOST: to the inventory. Nothing links its bucket, so the agent sends no request.
+add_agent() {
+  cat >>"$inventory" <<END
+trainfs_bucket_agents:
+  hosts:
+    $1:
+  vars:
+    trainfs_buckets:
+      corpus:
+        url: s3://bucket/texts
+        endpoint: http://127.0.0.1:8333
+        instance-metadata: false
+        access-key-id: id
+        secret-access-key: bucket-secret-1
+END
+}
+has_agent() { grep -qE "^  agent +$1:[0-9]+$" <(on store1 tfs bucket status $source); } # HOST
+
 # switch_off NAME...: Ansible would need minutes to notice that its open connections are dead.
 switch_off() {
   on control find /root/.ansible/cp -type s -exec ssh -q -O exit -S {} any \;
@@ -66,6 +84,7 @@ try_play() {
     "$ansible_playbook" -vvv --diff -i "$inventory" "$@" </dev/null >"$play_log" 2>&1 || status=$?
   echo "$* ended with status $status after $((SECONDS - began)) s; see $play_log"
   ! grep -q 'PRIVATE KEY' "$play_log" || fail "a key is in the log"
+  ! grep -q bucket-secret "$play_log" || fail "the credentials of a bucket are in the log"
   return $status
 }
 play_failures() { grep -A 25 -E '^(fatal|failed|\[?ERROR)' "$play_log" | cut -c 1-400 | tail -n 80; }
@@ -85,7 +104,7 @@ changed_nothing() {
 }
 
 # restart_order: the restarts of the last run, as in "mds:store2 oss:store1".
-restart_order() { sed -nE 's/^TASK \[Restart trainfs-([a-z]+)@.* on ([a-z0-9]+)\].*/\1:\2/p' "$play_log" | xargs; }
+restart_order() { sed -nE 's/^TASK \[Restart trainfs-([a-z-]+)@.* on ([a-z0-9]+)\].*/\1:\2/p' "$play_log" | xargs; }
 
 is_mounted() { [ "$(on "$1" findmnt --noheadings --output FSTYPE /mnt/trainfs)" = fuse.trainfs ]; }
 

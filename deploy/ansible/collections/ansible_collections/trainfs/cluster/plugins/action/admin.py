@@ -51,4 +51,5 @@ class ActionModule(Action):
         if work and step == "complete":
             by_host, live = work["request"].pop("osts_by_host"), self.live_hosts()
             work["request"]["osts"] = [index for host in live & set(by_host) for index in by_host[host]]
+            work["request"]["agents"] = {host: it for host, it in work["request"]["agents"].items() if host in live}
         return work

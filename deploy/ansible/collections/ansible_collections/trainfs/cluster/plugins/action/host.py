@@ -5,8 +5,10 @@ from __future__ import annotations
 import os
 from typing import Any
 
+from ..module_utils.bucket_agent import AGENT
 from ..module_utils.system import Failure, Json
 from ..plugin_utils.actions import SKIPPED, Action, changed, warn
+from ..plugin_utils.buckets import credentials_text, secrets_of
 from ..plugin_utils.inventory import Host
 from ..plugin_utils.package_files import installation, read_offer
 from ..plugin_utils.variables import plain
@@ -68,7 +70,11 @@ class ActionModule(Action):
         masked = [text for text in texts_in(host.manager_config) if len(text) >= SECRET_CHARACTERS_MIN]
         masked = [text for text in masked if text not in texts_in(common) and not text.startswith("/")]
         masked = [text for text in masked if text != host.manager_config.get("name") and "manager" in host.roles]
-        secrets = {"settings": host.settings(source), "keys": keys, "masked": masked}
+        credentials = {}
+        if AGENT in host.roles:
+            credentials[AGENT] = credentials_text(host.buckets)
+            masked += [text for text in secrets_of(host.buckets) if len(text) >= SECRET_CHARACTERS_MIN]
+        secrets = {"settings": host.settings(source), "keys": keys, "credentials": credentials, "masked": masked}
         return self.call("on_host", step=step, request={**common, **request}, secrets=secrets)
 
     def survey(self, host: Host, purpose: str) -> Json:

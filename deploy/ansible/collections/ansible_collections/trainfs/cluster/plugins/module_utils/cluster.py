@@ -8,6 +8,7 @@ import itertools
 import re
 from typing import Any
 
+from . import bucket_agent
 from .keys import key_path
 from .system import STATE_DIR, Failure, Json, Outcome, attempt, read_text, write_text
 
@@ -83,6 +84,14 @@ class Cluster:
         listed = self.query("get_param")
         return {each["name"]: each["default"] if each["value"] is None else each["value"] for each in listed}
 
+    def buckets(self) -> list[Json]:
+        return list(self.query("bucket", "status")["buckets"])
+
+    def linked_buckets(self) -> list[str] | None:
+        """None if that is unknown, as while a further MDT is down. That must not keep a run from repairing it."""
+        outcome = self.attempt("bucket", "status", "--json", seconds=30)
+        return [each["bucket"] for each in outcome.json()["buckets"] if each["link"]] if outcome.status == 0 else None
+
     def describe(self, seen: list[int], wanted_count: int) -> Json:
         """`seen` are the indexes on the hosts' disks. `free` gets `wanted_count` indexes that nothing has ever had."""
         replicas, osts = self.replicas(), self.osts()
@@ -98,6 +107,7 @@ class Cluster:
             "free": list(itertools.islice(unused, wanted_count)),
             "keys": self.query("key", "list"),
             "parameters": self.parameters(),
+            "linked_buckets": self.linked_buckets() if levels["level"] >= bucket_agent.LEVEL_MIN else [],
             "level": levels["level"],
             "highest_level": levels["highest_level"],
         }

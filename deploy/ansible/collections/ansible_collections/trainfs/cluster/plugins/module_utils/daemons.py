@@ -1,4 +1,4 @@
-"""The configuration files and systemd units of the MDS, the OSS and the manager."""
+"""The configuration files and systemd units of the MDS, the OSS, the manager and the bucket agent."""
 
 from __future__ import annotations
 
@@ -8,11 +8,14 @@ import re
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
+from typing import IO
 
+from . import bucket_agent
+from .bucket_agent import AGENT
 from .disks import inspect, release_devices
 from .system import CONFIG_DIR, Failure, Json, attempt, is_installed, read_text, run, write_text
 
-INSTANCES = {"mds": "mdt0", "oss": "oss0", "manager": "manager"}  # as in the manual
+INSTANCES = {"mds": "mdt0", "oss": "oss0", "manager": "manager", AGENT: AGENT}  # as in the manual
 TARGET_KEYS = {"mds": "target", "oss": "targets"}
 MARK_START = "# Ansible overwrites this file for the file system "
 # A file here says that a unit has not been restarted since its configuration changed. A reboot does both.
@@ -30,6 +33,11 @@ def kind_of(unit: str) -> str:
 
 def config_of(unit: str) -> Path:
     return CONFIG_DIR / (unit.partition("@")[2].removesuffix(".service") + ".toml")
+
+
+def variables_of(kind: str) -> str:
+    """Where the inventory has the settings."""
+    return "trainfs_buckets or trainfs_bucket_agent_config" if kind == AGENT else f"trainfs_{kind}_config"
 
 
 def mark(fsname: str) -> str:
@@ -60,11 +68,18 @@ def configured_osts(running: list[str]) -> list[str]:
     return uuids
 
 
-def config_problem(kind: str, text: str, command: Sequence[str] = ()) -> str:
+def temporary_file(suffix: str) -> IO[str]:
+    return tempfile.NamedTemporaryFile("w", suffix=suffix, encoding="utf-8")
+
+
+def config_problem(kind: str, text: str, command: Sequence[str] = (), credentials: str = "") -> str:
     """What the installed program, or the one that `command` starts, has against this configuration."""
     if not command and not is_installed(f"trainfs-{kind}"):
         return ""
-    with tempfile.NamedTemporaryFile("w", suffix=".toml", encoding="utf-8") as file:
+    with temporary_file(".toml") as file, temporary_file(".credentials") as secrets:
+        if credentials:  # The agent reads them, and they may not be installed yet.
+            print(credentials, file=secrets, flush=True)
+            text = text.replace(json.dumps(str(bucket_agent.CREDENTIALS)), json.dumps(secrets.name))
         file.write(text)
         file.flush()
         checked = attempt(*(command or [f"trainfs-{kind}"]), f"--config={file.name}", "--check-config")
@@ -87,18 +102,20 @@ def running_units() -> dict[str, bool]:
     return units
 
 
-def describe(fsname: str, kind: str, text: str | None) -> Json:
+def describe(fsname: str, kind: str, text: str | None, credentials: str = "") -> Json:
     """Compares the host with the wanted configuration, which is None if the host does not have this role."""
     unit = unit_of(kind)
     present = read_text(config_of(unit))
     is_current = present == text and not (PENDING_RESTARTS / unit).exists()
+    is_current = is_current and (kind != AGENT or bucket_agent.is_current(credentials))
     return {
         "configured": bool(present),
         "foreign": bool(present) and mark(fsname) not in present,
         "of_another": MARK_START in present and mark(fsname) not in present,
         "current": is_current,
         "enabled": bool(present) and attempt("systemctl", "is-enabled", unit).output.strip() == "enabled",
-        "problem": "" if text is None or present == text else config_problem(kind, text),
+        "problem": "" if text is None or present == text else config_problem(kind, text, (), credentials),
+        "buckets": bucket_agent.configured_buckets(present),
     }
 
 
@@ -110,16 +127,18 @@ def restart(unit: str) -> None:
     (PENDING_RESTARTS / unit).unlink(missing_ok=True)
 
 
-def serve(kind: str, text: str, may_restart: bool) -> None:
+def serve(kind: str, text: str, may_restart: bool, credentials: str = "") -> None:
     """Enables and starts the unit. One that runs keeps its configuration, unless `may_restart` is set."""
     unit = unit_of(kind)
     if may_restart or unit not in running_units():
-        if problem := config_problem(kind, text):
-            raise Failure(f"trainfs_{kind}_config: {problem}")
+        if problem := config_problem(kind, text, (), credentials):
+            raise Failure(f"{variables_of(kind)}: {problem}")
         former = configured_targets(unit)
         write_text(PENDING_RESTARTS / unit, "")
         # A server that does not run as root must be able to read its file. Only that of the manager has secrets.
         write_text(config_of(unit), text, 0o600 if kind == "manager" else 0o644)
+        if kind == AGENT:
+            bucket_agent.put_credentials(credentials)
         run("systemctl", "enable", unit)
         restart(unit)
         release_devices(sorted(set(former) - set(configured_targets(unit))))
@@ -132,4 +151,6 @@ def remove(kind: str) -> None:
     if config_of(unit).exists():
         run("systemctl", "disable", "--now", unit, seconds=RESTART_SECONDS)
         release_devices(configured_targets(unit))
+        if kind == AGENT:
+            bucket_agent.withdraw_secrets()
         config_of(unit).unlink()

@@ -4,9 +4,17 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from .bucket_agent import AGENT, KEY
 from .system import CONFIG_DIR, Json, attempt, is_installed
 
-FILES = {"admin": "{}.admin.key", "server": "{}.server.key", "client": "{}.key", "manager": "manager.key"}
+FILES = {
+    "admin": "{}.admin.key",
+    "server": "{}.server.key",
+    "client": "{}.key",
+    "manager": "manager.key",
+    AGENT: KEY.name,
+}
+DAEMON_KEYS = ("manager", AGENT)  # admin keys that the playbooks create, each for the role of its name
 
 
 def key_path(fsname: str, name: str) -> Path:

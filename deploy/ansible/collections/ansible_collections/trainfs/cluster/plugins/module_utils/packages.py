@@ -7,8 +7,15 @@ from pathlib import Path
 
 from .system import Failure, Json, attempt, is_installed, read_text, run
 
-NAMES = ("trainfs-tools", "trainfs-client", "trainfs-server", "libtrainfs1", "libtrainfs-dev")
-PROGRAMS = {"trainfs-tools": "tfs", "trainfs-client": "mount.trainfs", "trainfs-server": "mkfs.trainfs"}
+REQUIRED = ("trainfs-tools", "trainfs-client", "trainfs-server")  # Every release has these.
+AGENT_PACKAGE = "trainfs-bucket-agent"
+NAMES = (*REQUIRED, AGENT_PACKAGE, "libtrainfs1", "libtrainfs-dev")
+PROGRAMS = {
+    "trainfs-tools": "tfs",
+    "trainfs-client": "mount.trainfs",
+    "trainfs-server": "mkfs.trainfs",
+    AGENT_PACKAGE: "trainfs-bucket-agent",
+}
 INSTALL_SECONDS = 3600
 
 

@@ -31,7 +31,8 @@ class Unpacked:
         return self.words(program)
 
     def words(self, program: str) -> list[str]:
-        libraries = [path for pattern in ("usr/lib/trainfs", "**/lib/*-linux-*") for path in self.root.glob(pattern)]
+        patterns = ("usr/lib", "usr/lib/trainfs", "**/lib/*-linux-*")
+        libraries = [path for pattern in patterns for path in self.root.glob(pattern)]
         programs = self.root / "usr/sbin"
         variables = [f"LD_LIBRARY_PATH={':'.join(map(str, libraries))}", f"PATH={programs}:{SEARCH_PATH}"]
         return ["env", *variables, str(programs / program)]

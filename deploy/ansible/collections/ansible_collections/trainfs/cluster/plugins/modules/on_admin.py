@@ -31,7 +31,7 @@ def status(cluster: Cluster, request: Json) -> Json:
 
 
 def prepare(cluster: Cluster, request: Json) -> Json:
-    """Waits for a leader, and gives the managers a key of their own, which can be rotated or revoked alone."""
+    """Waits for a leader, and gives managers and agents their own keys, which can be rotated or revoked alone."""
     listed: list[Json] = []
 
     def list_keys() -> Verdict:
@@ -39,10 +39,10 @@ def prepare(cluster: Cluster, request: Json) -> Json:
         return Verdict([])
 
     waiting.wait(list_keys, request["wait_seconds"], "The metadata servers do not respond")
-    if any(key["name"] == "manager" for key in listed):
-        return {}
-    cluster.run("key", "create", "manager", "--role=admin", f"--output={keys.key_path(cluster.fsname, 'manager')}")
-    return {"changed": True, "what": "create the key 'manager'"}
+    missing = [name for name in request["key_names"] if not any(key["name"] == name for key in listed)]
+    for name in missing:
+        cluster.run("key", "create", name, "--role=admin", f"--output={keys.key_path(cluster.fsname, name)}")
+    return {"changed": bool(missing), "what": ", ".join(f"create the key '{name}'" for name in missing)}
 
 
 def read_keys(cluster: Cluster, request: Json) -> Json:
@@ -72,7 +72,7 @@ def wait(cluster: Cluster, request: Json) -> Json:
 
 
 def complete(cluster: Cluster, request: Json) -> Json:
-    """Waits for the OSTs, of which `tfs health` knows nothing until they have registered. Sets the parameters."""
+    """Waits for the OSTs and agents, which `tfs health` does not know until they register. Sets the parameters."""
 
     def look() -> Verdict:
         osts = cluster.osts()
@@ -82,7 +82,14 @@ def complete(cluster: Cluster, request: Json) -> Json:
             obstacles.append(f"fewer than {request['nodes_min']} nodes have OSTs, so files would get too few copies")
         return Verdict(obstacles + (waiting.problems(cluster.health()) if obstacles else []))
 
+    def look_for_agents() -> Verdict:
+        names = {agent["name"].rpartition(":")[0] for bucket in cluster.buckets() for agent in bucket["agents"]}
+        absent = [host for host, name in request["agents"].items() if name not in names]
+        return Verdict([f"the agent of {host} is not in contact with the MDS; read its journal" for host in absent])
+
     waiting.wait(look, request["wait_seconds"], "Not all OSTs serve")
+    if request["agents"]:
+        waiting.wait(look_for_agents, request["wait_seconds"], "Not all bucket agents serve")
     for name, value in request["parameters"].items():
         cluster.run("set_param", f"{name}={value}")
     return {"changed": bool(request["parameters"])}

@@ -9,7 +9,8 @@ from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import daemons, disks, keys, mounts, packages
+from ..module_utils import bucket_agent, daemons, disks, keys, mounts, packages
+from ..module_utils.bucket_agent import AGENT
 from ..module_utils.cluster import Cluster, replica_address
 from ..module_utils.system import STATE_DIR, Failure, Json, changed_state, load_state, run, write_text
 from ..module_utils.unpacked import unpack
@@ -34,7 +35,7 @@ def survey(request: Json, secrets: Json) -> Json:
             targets = target_references([disk for disk in own if disk["state"] == "target"])
             targets += [disk["name"] for disk in own if disk["state"] != "target"]
             text = daemons.config_text(request["fsname"], kind, secrets["settings"][kind], targets)
-        described[kind] = daemons.describe(request["fsname"], kind, text)
+        described[kind] = daemons.describe(request["fsname"], kind, text, secrets["credentials"].get(kind, ""))
     units = daemons.running_units()
     return {
         "hostname": socket.gethostname(),
@@ -61,9 +62,12 @@ def try_settings(request: Json, secrets: Json) -> Json:
     """Lets the programs of packages that are not installed check the settings. It changes nothing."""
     problems, wanted = {}, request["mount"]
     with unpack(request["files"]) as unpacked:
-        for kind, settings in secrets["settings"].items() if "trainfs-server" in request["packages"] else ():
+        for kind, settings in secrets["settings"].items():
+            if (packages.AGENT_PACKAGE if kind == AGENT else "trainfs-server") not in request["packages"]:
+                continue
             text = daemons.config_text(request["fsname"], kind, settings, request["disks"].get(kind, []))
-            problems[kind] = daemons.config_problem(kind, text, unpacked.command(f"trainfs-{kind}"))
+            command = unpacked.command(f"trainfs-{kind}")
+            problems[kind] = daemons.config_problem(kind, text, command, secrets["credentials"].get(kind, ""))
         if wanted and wanted["options"] and "trainfs-client" in request["packages"]:
             unpacked.command("trainfs-client")  # The mount helper runs it.
             problems["client"] = mounts.refusal(wanted["source"], wanted["options"], unpacked.command("mount.trainfs"))
@@ -79,7 +83,7 @@ def serve(fsname: str, kind: str, found: list[Json], secrets: Json, may_restart:
     for disk in found:
         disks.prepare_to_serve(disk)
     text = daemons.config_text(fsname, kind, secrets["settings"][kind], target_references(found))
-    daemons.serve(kind, text, may_restart)
+    daemons.serve(kind, text, may_restart, secrets["credentials"].get(kind, ""))
 
 
 def begin(request: Json, secrets: Json) -> Json:
@@ -103,6 +107,8 @@ def begin(request: Json, secrets: Json) -> Json:
 def put_keys(request: Json, secrets: Json) -> Json:
     for name in request["names"]:
         write_text(keys.key_path(request["fsname"], name), secrets["keys"][name])
+    if AGENT in request["names"] and AGENT in secrets["settings"]:
+        bucket_agent.own_secrets()
     return {}
 
 

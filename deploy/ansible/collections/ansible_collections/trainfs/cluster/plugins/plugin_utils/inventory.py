@@ -9,16 +9,24 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ..module_utils.bucket_agent import AGENT
 from ..module_utils.cluster import bracketed
 from ..module_utils.keys import key_path
 from ..module_utils.mounts import key_option
 from ..module_utils.system import Json
+from .buckets import tables
 from .report import Messages, listed
-from .variables import CLUSTER_VARIABLES, VARIABLES, addresses, plain, toml_text
+from .variables import CLUSTER_VARIABLES, VARIABLES, addresses, config_attribute, plain, toml_text
 
 PREFIX = "trainfs_"
-GROUPS = {"mds": "trainfs_mds", "oss": "trainfs_oss", "manager": "trainfs_managers", "client": "trainfs_clients"}
-METRICS_PORTS = {"mds": 7169, "manager": 7178, "oss": 7179}  # as in the example configurations
+GROUPS = {
+    "mds": "trainfs_mds",
+    "oss": "trainfs_oss",
+    "manager": "trainfs_managers",
+    AGENT: "trainfs_bucket_agents",
+    "client": "trainfs_clients",
+}
+METRICS_PORTS = {"mds": 7169, AGENT: 7177, "manager": 7178, "oss": 7179}  # as in the example configurations
 SIMILARITY_MIN = 0.85
 
 
@@ -46,6 +54,8 @@ class Host:
     mds_config: Json = field(default_factory=dict)
     oss_config: Json = field(default_factory=dict)
     manager_config: Json = field(default_factory=dict)
+    bucket_agent_config: Json = field(default_factory=dict)
+    buckets: Json = field(default_factory=dict, repr=False)
     invalid: set[str] = field(default_factory=set)
 
     @property
@@ -55,8 +65,11 @@ class Host:
     @property
     def has_own_settings(self) -> bool:
         """Whether the inventory has settings for this host that only the programs can check."""
-        settings = (self.mount_options if role == "client" else getattr(self, f"{role}_config") for role in self.roles)
-        return any(settings)
+        settings = (self.mount_options if role == "client" else self.config(role) for role in self.roles)
+        return any(settings) or AGENT in self.roles
+
+    def config(self, kind: str) -> Json:
+        return dict(getattr(self, config_attribute(kind)))
 
     @property
     def disks(self) -> dict[str, list[str]]:
@@ -75,12 +88,15 @@ class Host:
             "mds": {"advertise": "".join(self.address[:1])},
             "oss": {"advertise": ",".join(self.address), **({"rack": self.rack} if self.rack else {})},
             "manager": {"source": source, "key": str(key_path(self.fsname, "manager"))},
+            AGENT: {"source": source, "key": str(key_path(self.fsname, AGENT))},
         }
         for kind, port in METRICS_PORTS.items():
             if self.metrics:
                 own[kind]["metrics-listen"] = f"*:{port}"
-            own[kind].update(getattr(self, f"{kind}_config"))
-        return {kind: toml_text(values) for kind, values in own.items() if kind in self.roles}
+            own[kind].update(self.config(kind))
+        texts = {kind: toml_text(values) for kind, values in own.items()}
+        texts[AGENT] += "".join(f'\n[bucket."{name}"]\n{toml_text(it)}' for name, it in tables(self.buckets).items())
+        return {kind: text for kind, text in texts.items() if kind in self.roles}
 
     def mount(self, source: str) -> Json | None:
         if "client" not in self.roles:
@@ -165,6 +181,7 @@ class Inventory:
         hosts = [self.host(name) for name in sorted(self.names)]
         for host in hosts:
             self._check_disks(host)
+        self._check_buckets(hosts)
         for attribute in CLUSTER_VARIABLES:
             wanted = getattr(self.common, attribute)
             if others := [host.name for host in hosts if getattr(host, attribute) != wanted]:
@@ -203,6 +220,19 @@ class Inventory:
             for attribute, role in (("mdt", "mds"), ("osts", "oss")):
                 if PREFIX + attribute in self.hostvars[name]:
                     self.mistakes.add(f"{PREFIX}{attribute} is set, but the host is not in {GROUPS[role]}", name)
+
+    def _check_buckets(self, hosts: list[Host]) -> None:
+        urls: dict[str, dict[str, str]] = {}
+        for host in hosts:
+            if host.buckets and not self.members[AGENT]:
+                self.mistakes.add(f"trainfs_buckets is set, but the group {GROUPS[AGENT]} has no hosts")
+            if AGENT in host.roles and not host.buckets and "buckets" not in host.invalid:
+                self.mistakes.add(f"trainfs_buckets is missing; hosts of {GROUPS[AGENT]} need it", host.name)
+            for name, bucket in host.buckets.items() if AGENT in host.roles else ():
+                urls.setdefault(name, {})[host.name] = str(bucket["url"]).removesuffix("/")
+        for name, by_host in urls.items():
+            if len(set(by_host.values())) > 1:
+                self.mistakes.add(f"these agents do not all have the same url for the bucket {name}", *by_host)
 
     def _check_disks(self, host: Host) -> None:
         for attribute, role in (("mdt", "mds"), ("osts", "oss")):

@@ -7,7 +7,8 @@ import os
 import re
 from dataclasses import dataclass
 
-from ..module_utils.packages import NAMES, PROGRAMS
+from ..module_utils.bucket_agent import AGENT
+from ..module_utils.packages import AGENT_PACKAGE, NAMES, PROGRAMS, REQUIRED
 from ..module_utils.system import Json
 from .inventory import Host
 
@@ -30,7 +31,7 @@ def read_offer(directory: str) -> Offer:
         return Offer({}, problem=f"trainfs_packages: {directory}: {error.strerror}")
     found = [match for match in matches if match and match[1] in NAMES]
     files = {match[1]: os.path.join(directory, match[0]) for match in found}
-    if missing := [name for name in PROGRAMS if name not in files]:
+    if missing := [name for name in REQUIRED if name not in files]:
         return Offer({}, problem=f"trainfs_packages: {directory} has no {missing[0]}_*.deb; run tools/package")
     if len({(match[2], match[3]) for match in found}) > 1:
         return Offer({}, problem=f"trainfs_packages: {directory} has packages of several versions or architectures")
@@ -40,7 +41,8 @@ def read_offer(directory: str) -> Offer:
 def needed_packages(host: Host) -> list[str]:
     """With release 0.2.0, an MDS host needs a mount to list the OSTs."""
     client = ["trainfs-client"] if host.roles & {"client", "mds"} else []
-    return ["trainfs-tools", *client, *(["trainfs-server"] if host.is_server else [])]
+    server = ["trainfs-server"] if host.roles - {"client", AGENT} else []
+    return ["trainfs-tools", *client, *server, *([AGENT_PACKAGE] if AGENT in host.roles else [])]
 
 
 def unsuitable(offer: Offer, found: Json) -> str:
@@ -76,10 +78,15 @@ def installation(host: Host, found: Json, upgrade: bool) -> Json | str | None:
         return problem
     if upgrade and found["newer"]:
         return f"it has a later version than {offer.version}; for a rollback, see docs/operators/upgrades.md"
+    if AGENT_PACKAGE in names and AGENT_PACKAGE not in versions and AGENT_PACKAGE not in offer.files:
+        return f"{host.packages} has no {AGENT_PACKAGE}_*.deb; its release is too old, or was built without Go"
     if not upgrade and names and set(versions.values()) - {"", offer.version}:
         return f"it needs {names[0]}, but has another version than {offer.version}; run upgrade.yml first"
+    if AGENT_PACKAGE in names and "libtrainfs1" not in names and versions.get("libtrainfs1") != offer.version:
+        names.append("libtrainfs1")
     if absent := [name for name in names if name not in offer.files]:
-        return f"{absent[0]} is installed, but {host.packages} lacks it"
+        return f"{absent[0]} is {'installed' if absent[0] in versions else 'needed'}, but {host.packages} lacks it"
     others = ["xfsprogs"] * lacks_xfsprogs + ["curl"] * ("trainfs-server" in names and not upgrade)
+    others += ["ca-certificates"] * (AGENT_PACKAGE in names and not upgrade)
     files = [offer.files[name] for name in names]
     return {"files": files, "others": others, "versions": dict.fromkeys(names, offer.version)}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
+from ..module_utils.bucket_agent import AGENT
 from ..module_utils.cluster import replica_address
 from ..module_utils.daemons import config_of, kind_of, unit_of
 from ..module_utils.keys import key_path
@@ -133,6 +134,25 @@ class Planner:
                     host.name,
                 )
 
+    def check_buckets(self, leaving: list[str]) -> None:
+        """A linked bucket must keep an agent, or reads of its released files would wait."""
+        agents = self.inventory.with_role(AGENT)
+        if self.cluster is None or any("buckets" in host.invalid for host in agents):
+            return
+        kept = {name for host in agents if host.name not in leaving for name in host.buckets}
+        linked = self.cluster["linked_buckets"]
+        for host, survey in self.surveys.items():
+            found = survey["daemons"][AGENT]
+            if found["foreign"] or (leaving and host not in leaving):
+                continue
+            for name in sorted(set(found["buckets"]) - kept):
+                if linked is None or name in linked:
+                    self.mistakes.add(
+                        f"the bucket {name} {'may be' if linked is None else 'is'} linked, and would lose its last "
+                        "agent; give it another one with site.yml, or first run 'tfs bucket unlink'",
+                        host,
+                    )
+
     def member(self, host: Host) -> Json | None:
         names = [replica_address(each) for each in host.address[:1]]
         replicas: list[Json] = self.cluster["replicas"] if self.cluster else []
@@ -144,7 +164,7 @@ class Planner:
         def rank(entry: tuple[Host, str]) -> tuple[int, bool, str]:
             host, kind = entry[0], kind_of(entry[1])
             leads = kind == "mds" and (self.member(host) or {}).get("role") == "leader"
-            return ("mds", "oss", "manager", "gateway").index(kind), leads, host.name
+            return ("mds", "oss", "manager", "gateway", AGENT).index(kind), leads, host.name
 
         for host, unit in sorted(units, key=rank):
             osts = [ost["index"] for ost in self.registered_osts(host) if not ost["lost"]]

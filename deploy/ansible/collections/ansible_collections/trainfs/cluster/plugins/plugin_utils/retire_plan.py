@@ -29,6 +29,7 @@ class RetirePlanner(Planner):
         self.check_storage(self.cluster, osts)
         self.check_metadata(self.cluster, replicas)
         self.check_managers(names)
+        self.check_buckets(names)
         self.check_keys(self.cluster, names)
         if osts or replicas:
             words = [f"drain and remove OST {index}" for index in osts] + [f"remove {each}" for each in replicas]

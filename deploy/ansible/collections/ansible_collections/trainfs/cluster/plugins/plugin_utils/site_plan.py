@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from ..module_utils.bucket_agent import AGENT, LEVEL_MIN
 from ..module_utils.cluster import OST_INDEX_MAX, replica_address
-from ..module_utils.daemons import INSTANCES, config_of, mark, unit_of
+from ..module_utils.daemons import INSTANCES, config_of, mark, unit_of, variables_of
+from ..module_utils.keys import DAEMON_KEYS
 from ..module_utils.system import Json
 from .disk_checks import check_disks, is_new
 from .inventory import Host
-from .key_plan import KEYS_OF_ROLE, needed_keys, plan_keys
+from .key_plan import KEYS_OF_ROLE, daemon_keys, needed_keys, plan_keys
 from .package_files import read_offer
 from .planning import Planner
 from .report import Messages, listed
@@ -24,7 +26,8 @@ class SitePlanner(Planner):
             self.plan_beginning()
         else:
             self.check_replicas(self.cluster)
-        self.on_admin("prepare")
+        self.check_buckets([])
+        self.on_admin("prepare", key_names=daemon_keys(self))
         plan_keys(self)
         indexes = self.plan_indexes()
         restarts: list[tuple[Host, str]] = []
@@ -46,8 +49,9 @@ class SitePlanner(Planner):
             for address in survey["unresolved"]:
                 self.refuse(host, f"it cannot resolve {address}; add that name to DNS, or set trainfs_address")
             for kind, found in survey["daemons"].items():
-                if found["problem"] and not host.invalid and all(host.disks.values()):
-                    self.mistakes.add(f"trainfs_{kind}_config: {found['problem']}", host.name)
+                is_complete = all(host.disks.values()) and (kind != AGENT or host.buckets)
+                if found["problem"] and not host.invalid and is_complete:
+                    self.mistakes.add(f"{variables_of(kind)}: {found['problem']}", host.name)
                 if found["of_another"] and kind in host.roles:
                     self.mistakes.add(
                         f"{config_of(unit_of(kind))} belongs to another file system; a host has one {kind}", host.name
@@ -195,8 +199,7 @@ class SitePlanner(Planner):
             words += [f"check that {wanted['point']} responds"] * bool(found["in_doubt"])
         words += [f"remove {unit_of(kind)}" for kind in remove] + [f"unmount {found['point']}"] * unmount
         dropped = {name for role in remove + ["client"] * unmount for name in KEYS_OF_ROLE[role]}
-        if survey["daemons"]["manager"]["foreign"]:
-            dropped.discard("manager")
+        dropped -= {name for name in DAEMON_KEYS if survey["daemons"][name]["foreign"]}
         if remove:
             self.check_removal(host, remove, sorted(dropped))
         if "mds" in remove:
@@ -218,7 +221,21 @@ class SitePlanner(Planner):
                 parameters["write-behind"] = int(wanted)
             else:
                 self.notes.add("trainfs_write_behind needs feature level 11; run site.yml again after an upgrade")
+        agents = self.expected_agents()
         if parameters or self.plan["restarts"] or {"servers", "mount"} & set(self.plan["host_steps"]):
             what = ", ".join(f"set {name}={value}" for name, value in parameters.items())
             nodes_min = min(COPIES, len(self.inventory.members["oss"]))
-            self.on_admin("complete", what, osts_by_host=osts, nodes_min=nodes_min, parameters=parameters)
+            self.on_admin(
+                "complete", what, osts_by_host=osts, nodes_min=nodes_min, parameters=parameters, agents=agents
+            )
+
+    def expected_agents(self) -> dict[str, str]:
+        """The name in `tfs bucket status` of the agent of each host."""
+        hosts = [host for host in self.hosts if AGENT in host.roles]
+        if hosts and self.cluster and self.cluster["level"] < LEVEL_MIN:
+            self.notes.add(f"bucket agents wait for feature level {LEVEL_MIN}; see trainfs_raise_level")
+            return {}
+        return {
+            host.name: str(host.bucket_agent_config.get("name") or self.surveys[host.name]["hostname"])
+            for host in hosts
+        }

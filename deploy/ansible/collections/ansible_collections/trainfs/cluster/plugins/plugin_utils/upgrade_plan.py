@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..module_utils.bucket_agent import AGENT
 from ..module_utils.daemons import INSTANCES, kind_of, unit_of
 from ..module_utils.system import Failure, Json
 from .inventory import Host
@@ -30,6 +31,8 @@ class UpgradePlanner(Planner):
             mount, is_installing = survey["mount"], host.name in self.plan["host_steps"].get("install", {})
             if not survey["packages"]["programs"] and not is_installing:
                 self.notes.add("trainfs is not installed; site.yml installs it", host.name)
+            elif AGENT in host.roles and not survey["daemons"][AGENT]["configured"]:
+                self.notes.add("it has no bucket agent yet; run site.yml after the upgrade", host.name)
             units += [(host, unit) for unit, is_replaced in survey["units"].items() if is_replaced or is_installing]
             # The new mount helper can have options that the old one lacked.
             wanted = host.mount("")

@@ -9,13 +9,16 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from ..module_utils.bucket_agent import AGENT
 from ..module_utils.system import Json
+from .buckets import parse_buckets
 
 # The playbooks set these keys, or they are meant for a single start.
 RESERVED_KEYS = {
     "mds": ("target", "listen", "advertise", "key", "check", "restore", "force-new-cluster"),
     "oss": ("targets", "advertise", "rack", "key", "accept-older-copy"),
     "manager": ("source", "key"),
+    AGENT: ("source", "key", "bucket"),
 }
 ADDRESSES_MAX = 16
 
@@ -96,6 +99,10 @@ def toml_text(settings: Json) -> str:
     return "".join(f"{key} = {toml_value(value)}\n" for key, value in sorted(settings.items()))
 
 
+def config_attribute(kind: str) -> str:
+    return f"{kind.replace('-', '_')}_config"
+
+
 def settings_of(kind: str) -> Callable[[Any], Json]:
     """An error never quotes a value, which may be a secret."""
 
@@ -130,6 +137,7 @@ HOST_VARIABLES: dict[str, Callable[[Any], Any]] = {
     "mountpoint": path,
     "mount_options": list_of(text_like(r"[^\s,\\#\x00-\x1f]+", "a mount option without spaces")),
     "metrics": switch,
-    **{f"{kind}_config": settings_of(kind) for kind in RESERVED_KEYS},
+    "buckets": parse_buckets,
+    **{config_attribute(kind): settings_of(kind) for kind in RESERVED_KEYS},
 }
 VARIABLES = {**CLUSTER_VARIABLES, **HOST_VARIABLES}
