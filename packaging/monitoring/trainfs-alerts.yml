@@ -1,5 +1,6 @@
 # Prometheus alert rules for trainfs. List this file under `rule_files`.
-# The first group needs only the metrics of trainfs-manager. The second needs those of the servers and mounts.
+# The first group needs only the metrics of trainfs-manager. The second needs those of the servers and mounts,
+# and the third those of trainfs-bucket-agent.
 groups:
   - name: trainfs-health
     rules:
@@ -115,3 +116,32 @@ groups:
         annotations:
           summary: "The client of {{ $labels.mount }} on {{ $labels.instance }} has crashed and was restarted"
           description: "Report it with the archive of `tfs doctor --bundle` from that node."
+
+  # TrainfsDegraded reports a linked bucket that no agent can serve. These rules also report one agent of several.
+  - name: trainfs-buckets
+    rules:
+      - alert: TrainfsBucketAgentDisconnected
+        expr: trainfs_bucket_agent_connected == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The bucket agent on {{ $labels.instance }} gets no tasks from the MDS"
+          description: "Its log has the reason. It needs an admin key and feature level 13."
+      - alert: TrainfsBucketUnreachable
+        expr: trainfs_bucket_agent_problem == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The agent on {{ $labels.instance }} cannot use the bucket {{ $labels.bucket }}"
+          description: "Run `tfs bucket status` for the reason. Check the network and the credentials."
+      # increase() misses the first failure, which creates the series.
+      - alert: TrainfsBucketTasksFail
+        expr: >-
+          sum by (bucket, kind) (
+          increase(trainfs_bucket_agent_tasks_total{outcome="failed", kind=~"restore|refresh"}[15m]) > 0
+          or (trainfs_bucket_agent_tasks_total{outcome="failed", kind=~"restore|refresh"}
+          unless trainfs_bucket_agent_tasks_total offset 15m))
+        labels: {severity: warning}
+        annotations:
+          summary: "A {{ $labels.kind }} from the bucket {{ $labels.bucket }} has failed"
+          description: "The agent's log names the object. After a failed restore, a read has returned an error."

@@ -16,10 +16,15 @@ start_racks 3
 start_manager manager --alert-command=true
 make_file "$mnt/file" 2M
 start_job $'odd "name\\\n\xff' stream "$mnt/file"
+# The manager's port stands in for an S3 server without that bucket, so the agent has a failed task.
+printf '[default]\naws_access_key_id = id\naws_secret_access_key = secret\n' >credentials
+printf '[bucket.corpus]\nurl = "s3://bucket"\nendpoint = "%s"\ncredentials-file = "credentials"\n' "$(url_of manager metrics)" >bucket.toml
+AWS_EC2_METADATA_DISABLED=true minicluster start agent0 --config bucket.toml
+! "$tfs" bucket link "$mnt/data" corpus || fail "a missing bucket was linked"
 minicluster kill ost2
 manager_has() { fetch "$(url_of manager metrics)/metrics" >manager.prom && grep -q ost_down manager.prom && grep -q odd manager.prom; }
 until_true 60 manager_has
-for node in mds0 mds1 mds2 ost0 client0; do
+for node in mds0 mds1 mds2 ost0 client0 agent0; do
   fetch "http://127.0.0.1:$(pick "j['nodes']['$node']['metrics']" cat "$cluster/minicluster.json")/metrics" >$node.prom
 done
 minicluster start ost2
@@ -27,6 +32,10 @@ for page in *.prom; do promtool check metrics <"$page" || fail "promtool refuses
 expect 1 grep -c '^trainfs_mds_leader{.* 1$' <(cat mds?.prom)
 
 promtool check rules "$shipped/trainfs-alerts.yml"
+# shellcheck disable=SC2016 # These are the fences of Markdown.
+sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$ROOT/docs/operators/monitoring.md" | sed "s,/usr/share/trainfs/monitoring,$shipped," >prometheus.yml
+grep -q scrape_configs prometheus.yml || fail "the manual has no example for Prometheus"
+promtool check config prometheus.yml
 pick "json.dumps({'groups': [{'name': 'panels', 'rules': [
   {'record': f'panel{p[\"id\"]}{t[\"refId\"]}', 'expr': t['expr'].replace('\$__rate_interval', '1m')}
   for p in j['panels'] for t in p['targets']]}]})" cat "$shipped/trainfs-dashboard.json" >panels.yml
@@ -47,6 +56,14 @@ tests:
       - {eval_time: 2m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="TrainfsDegraded"}', value: 1}]}
       - {eval_time: 5m, expr: 'count(ALERTS{alertname="TrainfsUnavailable", alertstate="firing"})', exp_samples: [{value: 1}]}
       - {eval_time: 20m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="TrainfsNotWatched"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'trainfs_bucket_agent_tasks_total{bucket="b", kind="restore", outcome="failed"}', values: _x4 1x25 2x25}
+      - {series: 'trainfs_bucket_agent_tasks_total{bucket="b", kind="export", outcome="failed"}', values: 1+1x55}
+    promql_expr_test:
+      - {eval_time: 6m, expr: 'count(ALERTS{alertname="TrainfsBucketTasksFail"})', exp_samples: [{value: 1}]}
+      - {eval_time: 25m, expr: 'count(ALERTS{alertname="TrainfsBucketTasksFail"})', exp_samples: []}
+      - {eval_time: 35m, expr: 'count(ALERTS{alertname="TrainfsBucketTasksFail"})', exp_samples: [{value: 1}]}
 END
 promtool test rules scenario.yml
 
@@ -74,12 +91,15 @@ tests:
       - {series: trainfs_mdt_capacity_bytes, values: 100x900}
       - {series: trainfs_ost_disk_failed, values: 1x900}
       - {series: trainfs_client_may_cache, values: 0x900}
+      - {series: trainfs_bucket_agent_connected, values: 0x900}
+      - {series: 'trainfs_bucket_agent_problem{bucket="b"}', values: 1x900}
     promql_expr_test:
       - {eval_time: 2d, expr: 'count(ALERTS{alertname="TrainfsNotWatched", alertstate="firing"})', exp_samples: [{value: 2}]}
       - eval_time: 3d
         expr: count by (alertname) (ALERTS{alertstate="firing"})
         exp_samples:
-$(for name in NotWatched Unavailable Degraded KeyExpires BackupHeld FillingUp AlertsNotDelivered MdtFillingUp DiskFailed ClientCannotCache; do
+$(for name in NotWatched Unavailable Degraded KeyExpires BackupHeld FillingUp AlertsNotDelivered MdtFillingUp DiskFailed ClientCannotCache \
+  BucketAgentDisconnected BucketUnreachable; do
   echo "          - {labels: '{alertname=\"Trainfs$name\"}', value: 1}"
 done)
   - promql_expr_test:
