@@ -142,15 +142,18 @@ def check_checkpoint(model, path, data):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("mount", metavar="MOUNT", help="directory that contains corpus/")
+    parser.add_argument("--corpus", metavar="DIR", help="train on the files below DIR instead of MOUNT/corpus")
     parser.add_argument("--steps", type=int, default=200)
     args = parser.parse_args()
     torch.manual_seed(7)
     warnings.filterwarnings("ignore", message="This DataLoader will create")  # 4 workers, however few cores
     torch.set_num_threads(max(1, (os.cpu_count() or 2) // 2))  # the loader's workers want cores, too
 
-    files = sorted(os.path.join(folder, name) for folder, _, names in os.walk(os.path.join(args.mount, "corpus"))
-                   for name in names)
-    packed = os.path.join(args.mount, "corpus.bin")
+    corpus = os.path.abspath(args.corpus or os.path.join(args.mount, "corpus"))
+    files = sorted(os.path.join(folder, name) for folder, _, names in os.walk(corpus) for name in names)
+    if not files:
+        sys.exit(f"there are no files below {corpus}")
+    packed = os.path.join(args.mount, os.path.basename(corpus) + ".bin")
     pack(files, packed)
     data = Windows(files, packed, args.steps * BATCH)
     model = ByteModel()
