@@ -6,6 +6,16 @@
 #include <utility>
 
 namespace trainfs::mds {
+namespace {
+
+// Such as a wrong name of a bucket, or a conflict. It says nothing about the cluster's health.
+bool isCallersMistake(TaskQueue::Kind kind, int error) {
+  if (kind != TaskQueue::Kind::kExport) return kind == TaskQueue::Kind::kProbe;
+  return error == EEXIST || error == EINVAL || error == EROFS || error == EILSEQ ||
+         error == ENAMETOOLONG || error == ESTALE;
+}
+
+}  // namespace
 
 TaskQueue::TaskQueue(const Limits& limits, uint64_t firstId, kj::TimePoint now,
                      std::function<void(TaskId)> onEnded)
@@ -265,7 +275,7 @@ void TaskQueue::endReported(Position task, Report report, kj::TimePoint now) {
   // The first two say only that the file is in use.
   const bool isExpected =
       report.error == EBUSY || report.error == ECANCELED || (wasPrefetch && report.error == ENOSPC);
-  if (report.error != 0 && !isExpected) {
+  if (report.error != 0 && !isExpected && !isCallersMistake(task->key.kind, report.error)) {
     ++failures_;
     ++task->bucket->failures;
     task->bucket->lastFailure = report.message;

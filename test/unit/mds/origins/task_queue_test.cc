@@ -205,6 +205,19 @@ TEST_CASE("a dropped prefetch does not fail a reader that has come since", "[buc
   REQUIRE(scene.first().failures == 1);
 }
 
+TEST_CASE("a failed probe and a conflict are not failures of the bucket", "[buckets]") {
+  Scene scene;
+  const auto failuresAfter = [&](const TaskQueue::Subject& subject, int error) {
+    const uint64_t task = scene.submit(subject);
+    REQUIRE(scene.report(scene.take().at(0), Progress::kEnded, error));
+    REQUIRE(scene.queue.find(subject, task)->error == error);
+    return scene.first().failures;
+  };
+  REQUIRE(failuresAfter({Kind::kProbe, kNoInode, "a"}, EACCES) == 0);
+  REQUIRE(failuresAfter({Kind::kExport, {1}, "a"}, EEXIST) == 0);
+  REQUIRE(failuresAfter({Kind::kExport, {2}, "a"}, EACCES) == 1);
+}
+
 TEST_CASE("a refresh that is asked for while one runs follows it", "[buckets]") {
   Scene scene;
   const TaskQueue::Subject refresh{Kind::kRefresh, kNoInode, "a"};
