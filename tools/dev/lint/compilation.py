@@ -19,7 +19,7 @@ COMPILER = "clang-19"
 
 def generated_headers() -> dict[str, Path]:
     """Maps each Cap'n Proto header, relative to a build directory, to its schema."""
-    return {f"src/{schema.name}.h": schema for schema in sorted(ROOT.glob("include/trainfs/protocol/*.capnp"))}
+    return {f"src/{schema.name}.h": schema for schema in sorted(ROOT.glob("include/trainfs/protocol/**/*.capnp"))}
 
 
 def prepare_default_build() -> Path:
