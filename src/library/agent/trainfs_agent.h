@@ -1,6 +1,7 @@
-/* What the bucket agent and tfs need from libtrainfs beyond trainfs.h. This header is not installed,
- * and its functions can change in any release. They block, are thread-safe, and report errors as
- * those of trainfs.h do. They name inodes instead of paths, and so follow no symbolic link. */
+/* What the bucket agent and tfs need from libtrainfs beyond trainfs.h. This header is not
+ * installed, and its functions can change in any release. They block, are thread-safe, and report
+ * errors as those of trainfs.h do. They name inodes instead of paths, and so follow no symbolic
+ * link. */
 #pragma once
 
 #include "trainfs.h"
