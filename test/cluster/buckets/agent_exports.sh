@@ -123,3 +123,9 @@ expect 0 s3_count head renamed
 cmp large "$data/large"
 expect 0 s3_count get
 expect 0 s3_count delete
+
+echo "-- a refresh leaves the last copy of a result"
+delete_object renamed
+"$tfs" bucket refresh "$data" 2>conflicts
+grep -q "renamed.*exported object is gone" conflicts || fail "no conflict: $(cat conflicts)"
+expect four cat "$data/renamed"

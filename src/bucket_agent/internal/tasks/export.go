@@ -76,8 +76,11 @@ func lackOf(t *Task, bucket string, status protocol.Status) error {
 // placeOf returns the innermost link above the file. Of several hard links, the one at the origin's key counts.
 func (r *Runner) placeOf(file protocol.File, links []protocol.Link) (found protocol.Link, key string, err error) {
 	for _, link := range links {
-		if link.Bucket == file.Origin.Bucket && r.isAtKey(file.Inode, link.Directory, file.Origin.Key) {
-			return link, file.Origin.Key, nil
+		if link.Bucket != file.Origin.Bucket {
+			continue
+		}
+		if isThere, err := r.isAtKey(file.Inode, link.Directory, file.Origin.Key); isThere || err != nil {
+			return link, file.Origin.Key, err
 		}
 	}
 	for _, link := range links {

@@ -212,11 +212,15 @@ func (f *refresh) removeGone(parent context.Context) error {
 // The listing can lack an object that was exported or uploaded after its page.
 func (f *refresh) removeIfGone(ctx context.Context, file protocol.File) error {
 	key := file.Origin.Key
-	if !f.isAtKey(file.Inode, f.top.Inode, key) {
-		return nil
+	if isThere, err := f.isAtKey(file.Inode, f.top.Inode, key); !isThere {
+		return described(f.bucket, key, err)
 	}
 	if _, err := f.bucket.Head(ctx, f.task.Rank, key, ""); !store.Is(err, store.Missing) {
 		return err
+	}
+	if file.Exported && !file.Released { // The data was made here, so this may be its last copy.
+		f.conflict(key, "the exported object is gone, and the file stays; remove the file, or export a copy of it")
+		return nil
 	}
 	if err := f.mayGoOn(ctx); err != nil {
 		return err

@@ -167,13 +167,16 @@ func (r *Runner) scan(ctx context.Context, bucket, lists string, visit func([]pr
 }
 
 // isAtKey says whether the file has the path of that key below the directory.
-func (r *Runner) isAtKey(inode, directory uint64, key string) bool {
+func (r *Runner) isAtKey(inode, directory uint64, key string) (bool, error) {
 	for name := range strings.SplitSeq(key, "/") {
 		found, err := r.cluster.Lookup(directory, name)
+		if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ESTALE) {
+			return false, nil
+		}
 		if err != nil {
-			return false
+			return false, err
 		}
 		directory = found.Inode
 	}
-	return directory == inode
+	return directory == inode, nil
 }
