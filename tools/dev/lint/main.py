@@ -55,9 +55,10 @@ def parse_arguments() -> argparse.Namespace:
 
 def select(files: list[str], paths: list[Path]) -> list[str]:
     selected: set[str] = set()
+    parts = {file: (ROOT / file).parts for file in files}
     for path in paths or [ROOT]:
-        resolved = path.resolve()
-        found = [file for file in files if (ROOT / file).is_relative_to(resolved)]
+        prefix = path.resolve().parts
+        found = [file for file in files if parts[file][: len(prefix)] == prefix]
         if not found:
             raise LintError(f"{path} matches no file of this checkout")
         selected.update(found)
