@@ -19,6 +19,9 @@ namespace trainfs::mds {
 namespace {
 
 constexpr size_t kLinkSourceBytesMax = 2 * kKiB;
+// Keeps a command far below kCommandBytesMax. After a failover, each session that has not resumed
+// yet holds every file.
+constexpr size_t kHoldersPerImportMax = 4096;
 
 BucketLink decodeLinkRequest(rpc::bucket::Link::Reader in) {
   return {.bucket = std::string(text(in.getBucket())),
@@ -47,6 +50,32 @@ Result<UnlinkOp> planRemoval(const View& view, InodeId inode, const Origin& orig
   const auto entry = entryAt(view, {file->parent, EntryPlace::fromCookie(file->place)});
   if (!entry) return Errno(EXDEV);
   return UnlinkOp{file->parent, std::string(parseEntryKey(entry->key).name)};
+}
+
+// Logs all commands at once, because a client could open a file between two of them. Gives the
+// errno for each of their files, or 0.
+kj::Promise<std::vector<int>> runImports(PolicyParts parts, std::vector<ImportOp> ops,
+                                         SessionId session) {
+  auto running = kj::heapArrayBuilder<kj::Promise<Outcome>>(ops.size());
+  for (auto& op : ops) {
+    // New inode numbers must reach the log in their order.
+    const auto build = [&choices = parts.choices, &op] {
+      for (auto& file : op.files) file.newInode = choices.newInode();
+      return Operation(op);
+    };
+    running.add(parts.commands.runBuilt(build, session));
+  }
+  const auto outcomes = co_await kj::joinPromises(running.finish());
+  parts.reaper.kick();
+  const auto view = parts.store.snapshot();
+  std::vector<int> errors;
+  for (size_t i = 0; i < ops.size(); ++i) {
+    const auto& outcome = outcomes[i];
+    const int error = outcome.error != 0 ? outcome.error : static_cast<int>(outcome.value);
+    for (const auto& file : ops[i].files)
+      errors.push_back(error != 0 && !view->get(inodeKey(file.newInode)) ? error : 0);
+  }
+  co_return errors;
 }
 
 }  // namespace
@@ -137,27 +166,21 @@ kj::Promise<int> BucketNames::importFiles(SessionId session, InodeId directory,
   }
   if (!plan) co_return plan.error().code();
   if (!plan->files.empty()) {
-    ImportOp op{
+    const ImportOp empty{
         .directory = directory,
         .uid = request.getUid(),
         .gid = request.getGid(),
         .mode = request.getMode(),
-        .layout = layoutForImports(*parts_.store.snapshot(), directory, parts_.mdts.rootLayout()),
-        .files = std::move(plan->files)};
-    for (auto& file : op.files)
-      if (file.replaced != kNoInode) addHolders(file.replaced, hold, op.holders);
-    // New inode numbers must reach the log in their order.
-    const auto build = [&] {
-      for (auto& file : op.files) file.newInode = parts_.choices.newInode();
-      return Operation(op);
-    };
-    const auto outcome = co_await parts_.commands.runBuilt(build, session);
-    if (outcome.error != 0) co_return outcome.error;
-    parts_.reaper.kick();
-    const auto view = parts_.store.snapshot();
-    for (size_t i = 0; outcome.value != 0 && i < op.files.size(); ++i)
-      if (!view->get(inodeKey(op.files[i].newInode)))
-        plan->outcomes[plan->entries[i]] = {.error = static_cast<int>(outcome.value)};
+        .layout = layoutForImports(*parts_.store.snapshot(), directory, parts_.mdts.rootLayout())};
+    std::vector<ImportOp> ops{empty};
+    for (auto& file : plan->files) {
+      if (ops.back().holders.size() >= kHoldersPerImportMax) ops.push_back(empty);
+      if (file.replaced != kNoInode) addHolders(file.replaced, hold, ops.back().holders);
+      ops.back().files.push_back(std::move(file));
+    }
+    const auto errors = co_await runImports(parts_, std::move(ops), session);
+    for (size_t i = 0; i < errors.size(); ++i)
+      if (errors[i] != 0) plan->outcomes[plan->entries[i]] = {.error = errors[i]};
   }
   auto outcomes = reply.initOutcomes(plan->outcomes.size());
   for (size_t i = 0; i < plan->outcomes.size(); ++i) {
