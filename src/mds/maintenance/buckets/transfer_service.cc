@@ -79,9 +79,13 @@ kj::Promise<int> TransferService::beginFill(std::shared_ptr<Session> session, In
     co_return layout.error().code();
   }
   session->requireAttachment(attachment);
-  const InodeId fill = parts_.choices.newInode();
-  BeginFillOp op{inode, std::move(origin), fill, *std::move(layout)};
-  const auto outcome = co_await parts_.commands.run(std::move(op), session->id);
+  // New inode numbers must reach the log in their order.
+  InodeId fill;
+  const auto build = [&] {
+    fill = parts_.choices.newInode();
+    return Operation(BeginFillOp{inode, origin, fill, *layout});
+  };
+  const auto outcome = co_await parts_.commands.runBuilt(build, session->id);
   if (outcome.error != 0) co_return outcome.error;
   unopened_.insert({fill, {session->id, parts_.leases.clock().now() + kUnopenedFillLifetime}});
   filling_.notify();
