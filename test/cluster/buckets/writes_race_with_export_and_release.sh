@@ -23,6 +23,7 @@ start_agent 1
 "$tfs" bucket link "$data" corpus
 at_exit+=("touch $WORK/stop")
 
+has_state() { [ -e stop ] || grep -q "$2" <("$tfs" hsm_state "$data/$1"); } # NAME PATTERN
 append() { # NAME
   local number=0 mounts=("$mnt" "$WORK/other")
   until [ -e stop ]; do
@@ -31,7 +32,11 @@ append() { # NAME
     cat "record-$1" >>"wanted/$1"
     md5sum <"wanted/$1" >>"states-$1"
     ((RANDOM % 4)) || cmp "wanted/$1" "${mounts[RANDOM % 2]}/data/$1"
-    sleep "0.$((RANDOM % 8))"
+    case $((RANDOM % 3)) in
+      0) sleep "0.$((RANDOM % 4))" ;;
+      1) until_true 300 has_state "$1" ') exists archived\|released' ;; # The next write races with the release.
+      2) until_true 300 has_state "$1" released ;;
+    esac
   done
 }
 repeat() { until [ -e stop ]; do "$tfs" bucket "$1" "$data" >>"$1.log" 2>&1 || sleep 0.05; done; } # VERB
