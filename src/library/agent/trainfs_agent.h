@@ -6,6 +6,8 @@
 
 #include "trainfs.h"
 
+/* NOLINTBEGIN(readability-identifier-naming): a C interface */
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -41,3 +43,5 @@ int trainfs_agent_path(trainfs_volume* volume, uint64_t inode, uint64_t top, cha
 #ifdef __cplusplus
 }
 #endif
+
+/* NOLINTEND(readability-identifier-naming) */
