@@ -11,7 +11,7 @@ in_own_network "$0"
 # shellcheck source=test/lib/backup/backups.sh
 . "$ROOT/test/lib/backup/backups.sh"
 cluster_without mds-replicas # They would triple the time of the backup's clones.
-objects=100000
+objects=${TRAINFS_TEST_OBJECTS:-100000} # a multiple of 1,000
 start_bucket_server
 start_cluster 1
 data=$mnt/data
@@ -22,7 +22,7 @@ echo "-- link, after $SECONDS s"
 s3_reset
 expect "$objects $objects" fields "objects created" bucket link "$data" corpus
 listings=$(s3_count list) requests=$(s3_count all)
-((listings >= 100 && requests <= 110)) || fail "the import took $requests requests, of which $listings were listings"
+((listings >= objects / 1000 && requests <= objects / 1000 + 10)) || fail "the import took $requests requests, of which $listings were listings"
 expect 0 s3_count get
 
 echo "-- ls -lR, after $SECONDS s"
@@ -39,8 +39,8 @@ expect 0 s3_count all
 expect "$objects" fields buckets.0.totals.released_files bucket status --scan "$mnt"
 
 echo "-- restore of one folder, after $SECONDS s"
-backup restore --class normal --to "$mnt/restored" d099
+backup restore --class normal --to "$mnt/restored" d000
 expect 1000 released_files "$mnt/restored"
 expect 0 s3_count get
-expect d099/f099999 head -n 1 "$mnt/restored/d099/f099999"
+expect d000/f000999 head -n 1 "$mnt/restored/d000/f000999"
 expect 1 s3_count get
