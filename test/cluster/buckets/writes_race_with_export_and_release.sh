@@ -97,4 +97,16 @@ for name in "${names[@]}"; do
     grep -qxF "$sum" "states-$name" || fail "version $version of $name has data that the file never had"
   done
 done
+
+echo "-- an export overtakes a refresh that has seen an older object"
+put_object a <(echo theirs)
+s3_fault hold-reply kind=head key=a times=1
+"$tfs" bucket refresh "$data" &
+expect_soon 1 s3_count held
+delete_object a
+echo ours >"$data/a"
+until_true 60 "$tfs" bucket export "$data/a"
+s3_clear
+wait $!
+expect ours cat "$data/a"
 "$tfs" fsck "$mnt"

@@ -205,12 +205,14 @@ struct Import {
   mtimeSeconds @2 :Int64;
   exported @3 :Bool;         # for the restore of a backup
   mayReplace @4 :Bool;       # without it, the outcome is `differs` instead of `replaced`
+  replaces @5 :Text;         # likewise if this is set, and is no longer the file's `present`
 }
 
 struct ImportOutcome {
   kind @0 :Kind;
   error @1 :UInt16;          # with `failed`
   mdt @2 :UInt16;            # with `elsewhere`: send the entry again, to this MDT and with it in `importFiles.mdt`
+  present @3 :Text;          # with `differs`: identifies the version that the file has
 
   enum Kind {
     created @0;

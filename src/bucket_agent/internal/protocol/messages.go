@@ -126,12 +126,14 @@ type Import struct {
 	Origin       Origin `json:"origin"`
 	MtimeSeconds int64  `json:"mtimeSeconds"`
 	MayReplace   bool   `json:"mayReplace,omitempty"`
+	Replaces     string `json:"replaces,omitempty"`
 }
 
 type ImportOutcome struct {
-	Kind  string
-	Error uint16
-	MDT   uint16
+	Kind    string
+	Error   uint16
+	MDT     uint16
+	Present string
 }
 
 type Remove struct {

@@ -147,7 +147,7 @@ func (f *refresh) importAt(directory uint64, mdt int, entries []*pending) (again
 			each.mdt = int(outcome.MDT)
 			again = append(again, each)
 		case outcome.Kind == "differs" || errno == syscall.EAGAIN:
-			each.needsHead, each.MayReplace = true, true
+			each.needsHead, each.MayReplace, each.Replaces = true, outcome.Present != "", outcome.Present
 			again = append(again, each)
 		case isLocal(errno):
 			f.conflict(each.Origin.Key, "the file cannot be created: "+errno.Error())

@@ -187,6 +187,8 @@ kj::Promise<int> BucketNames::importFiles(SessionId session, InodeId directory,
     outcomes[i].setKind(plan->outcomes[i].kind);
     outcomes[i].setError(plan->outcomes[i].error);
     outcomes[i].setMdt(plan->outcomes[i].mdt);
+    if (const auto& present = plan->outcomes[i].present; !present.empty())
+      outcomes[i].setPresent(present.c_str());
   }
   co_return 0;
 }

@@ -8,6 +8,7 @@
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
 #include "mds/state/namespace/buckets/imports.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/names.h"
 
@@ -39,8 +40,13 @@ ImportPlan::Outcome planEntry(const View& view, const InodeRecord& directory,
   const auto old = findInode(view, target.inode);
   if (!old || isSealed(old->attributes) || !mayUnlink(*old, directory, false))
     return {.kind = ImportKind::CONFLICT};
+  // An export can have given the file a newer version than the one that the agent has just seen.
+  const auto origin = findOrigin(view, target.inode)->origin;
+  auto present = origin.etag + ' ' + origin.version;
+  if (!entry.mayReplace || (!entry.replaces.empty() && entry.replaces != present))
+    return {.kind = ImportKind::DIFFERS, .present = std::move(present)};
   replaced = target.inode;
-  return {.kind = entry.mayReplace ? ImportKind::REPLACED : ImportKind::DIFFERS};
+  return {.kind = ImportKind::REPLACED};
 }
 
 }  // namespace
@@ -55,7 +61,8 @@ Result<std::vector<ImportEntry>> decodeImports(capnp::List<rpc::bucket::Import>:
                                 .origin = decodeBucketOrigin(entry.getOrigin()),
                                 .mtimeSeconds = entry.getMtimeSeconds(),
                                 .exported = entry.getExported()},
-                       .mayReplace = entry.getMayReplace()});
+                       .mayReplace = entry.getMayReplace(),
+                       .replaces = std::string(text(entry.getReplaces()))});
   }
   return entries;
 }

@@ -1,6 +1,7 @@
 // Decides what the request importFiles does to each name. Reads only its view.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "buckets.capnp.h"
@@ -14,6 +15,7 @@ namespace trainfs::mds {
 struct ImportEntry {
   ImportedFile file;
   bool mayReplace = false;
+  std::string replaces;
 };
 // EINVAL: there are too many, or two have one name.
 Result<std::vector<ImportEntry>> decodeImports(capnp::List<rpc::bucket::Import>::Reader in);
@@ -23,6 +25,7 @@ struct ImportPlan {
     rpc::bucket::ImportOutcome::Kind kind = rpc::bucket::ImportOutcome::Kind::FAILED;
     int error = 0;
     uint16_t mdt = 0;
+    std::string present;
   };
   std::vector<Outcome> outcomes;    // of each entry, if the command succeeds
   std::vector<ImportedFile> files;  // for the command, without their new inode numbers
