@@ -94,7 +94,11 @@ struct OriginFixture : TreeFixture {
     REQUIRE(error(CloneOp{.source = source, .target = target, .seal = seal}, writer) == 0);
     return target;
   }
-  void requireConsistent() { REQUIRE(problemsOf(*view()) == std::vector<std::string>{}); }
+  void requireConsistent() {
+    const auto problems = problemsOf(*view());
+    CAPTURE(problems);
+    REQUIRE(problems.empty());
+  }
 };
 
 }  // namespace trainfs::mds
