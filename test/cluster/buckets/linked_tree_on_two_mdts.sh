@@ -61,7 +61,9 @@ expect "0 0 0 0" changes
 change_objects "7 8 9" "10 11 12" ""
 # The files of moved names are conflicts, which the user resolves.
 "$tfs" bucket refresh "$data" 2>conflicts
-grep -q "near/7.*on another MDT" conflicts && grep -q "near/10.*on another MDT" conflicts || fail "$(cat conflicts)"
+for name in near/7 near/10; do
+  grep -q "$name.*on another MDT" conflicts || fail "$(cat conflicts)"
+done
 grep -oP "conflict at '\K(near|far)/(7|8|9|10|11|12)(?='.*on another MDT)" conflicts | env -C "$data" xargs rm
 expect 0 fields conflicts bucket refresh "$data"
 reads_with 36
