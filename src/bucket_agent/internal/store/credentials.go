@@ -49,6 +49,7 @@ func (p fileProvider) Retrieve(ctx context.Context) (aws.Credentials, error) {
 		o.CredentialsFiles, o.ConfigFiles = []string{p.path}, []string{os.DevNull}
 	})
 	if err != nil || !shared.Credentials.HasKeys() { // The SDK's error could quote the file.
+		//lint:ignore ST1005 The dots stand for a value.
 		return aws.Credentials{}, fmt.Errorf(
 			"credentials-file: %s needs a line [%s], followed by aws_access_key_id = ... and aws_secret_access_key = ...", p.path, p.profile)
 	}
