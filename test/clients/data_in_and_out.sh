@@ -101,7 +101,7 @@ while read -r name; do grep -qF "\\fB$name\\fR" "$ROOT/man/trainfs-bucket-agent.
 echo "-- rclone"
 install -D -m 600 /dev/stdin home/.config/rclone/rclone.conf < <(block 'type = s3')
 follow 'rclone check'
-diff -r "$mnt/texts" "$mnt/copy"
+diff -r --exclude=.trainfs-probe "$mnt/texts" "$mnt/copy"
 get_object second-copy/train/std.py | cmp - texts/train/std.py
 
 echo "-- unlink"
@@ -135,4 +135,4 @@ done
 echo DATA >"$mnt/datasets/a b/file"
 touch -r "srv/datasets/a b/file" "$mnt/datasets/a b/file"
 differences=$(follow --dry-run)
-[[ $differences == *file* ]] || fail "the comparison has missed a change"
+[[ $differences == ">fc"* ]] || fail "the comparison has missed a change"
