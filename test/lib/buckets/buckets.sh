@@ -57,8 +57,10 @@
 # shellcheck source=test/lib/backup/s3.sh
 . "$ROOT/test/lib/backup/s3.sh"
 
-# The first use may download Go, which is not possible in the test's own network.
-[ -n "${TRAINFS_S3_HELPER:-}" ] || TRAINFS_S3_HELPER=$("$ROOT/deploy/go" --as-is -C "$ROOT/test/lib/buckets/s3helper" tool -n s3helper)
+# The first use may download Go, which is not possible in the test's own network. The lock keeps one test from
+# running the program while another still writes it to Go's cache.
+[ -n "${TRAINFS_S3_HELPER:-}" ] || TRAINFS_S3_HELPER=$(flock -o /run/lock/trainfs-s3helper \
+  "$ROOT/deploy/go" --as-is -C "$ROOT/test/lib/buckets/s3helper" tool -n s3helper)
 export TRAINFS_S3_HELPER
 unset "${!AWS_@}"
 export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null

@@ -40,11 +40,15 @@ fill_varied() {
 need_program() {
   local cache=/var/cache/trainfs/$2
   ! is_usable "$1" || return 0
-  if [ ! -x "$cache/bin/$1" ]; then
-    command -v micromamba >/dev/null || skip "$1 is not installed, and neither is micromamba"
-    mkdir -p "${cache%/*}"
-    flock "$cache.lock" micromamba create -q -y -p "$cache" -c conda-forge "$2" >/dev/null || skip "cannot get $2"
-  fi
+  mkdir -p "${cache%/*}"
+  # Look only under the lock: a second `micromamba create` would remove what another test already uses.
+  {
+    flock 9
+    if [ ! -x "$cache/bin/$1" ]; then
+      command -v micromamba >/dev/null || skip "$1 is not installed, and neither is micromamba"
+      micromamba create -q -y -p "$cache" -c conda-forge "$2" >/dev/null 9>&- || skip "cannot get $2"
+    fi
+  } 9>"$cache.lock"
   mkdir -p "$WORK/bin"
   ln -s "$cache/bin/$1" "$WORK/bin/"
   PATH=$WORK/bin:$PATH
