@@ -2,6 +2,8 @@
 
 #include <fcntl.h>
 #include <sys/mount.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <filesystem>
 
@@ -19,12 +21,13 @@ void showEntryIn(const Folder& from, const std::string& name, int into) {
   struct statx status{};
   if (statx(from.fd(), name.c_str(), kItself | AT_STATX_DONT_SYNC, STATX_TYPE, &status) != 0)
     return;
-  const Descriptor entry(open_tree(from.fd(), name.c_str(),
-                                   kItself | AT_RECURSIVE | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
+  const Descriptor entry(
+      static_cast<int>(syscall(SYS_open_tree, from.fd(), name.c_str(),
+                               kItself | AT_RECURSIVE | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)));
   const bool isDirectory = S_ISDIR(status.stx_mode);
   if ((isDirectory ? mkdirat(into, name.c_str(), 0) : mknodat(into, name.c_str(), S_IFREG, 0)) != 0)
     return;
-  if (move_mount(*entry, "", into, name.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
+  if (syscall(SYS_move_mount, *entry, "", into, name.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
     unlinkat(into, name.c_str(), isDirectory ? AT_REMOVEDIR : 0);
 }
 
@@ -47,18 +50,18 @@ void provideMountPoint(const std::string& path) {
   const auto names = old.list();
   check(names.size() <= kEntriesBesideMountPointMax, E2BIG);
 
-  const Descriptor tmpfs(fsopen("tmpfs", FSOPEN_CLOEXEC));
-  check(tmpfs && fsconfig(*tmpfs, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0);
-  const Descriptor top(fsmount(*tmpfs, FSMOUNT_CLOEXEC, 0));
-  check(top &&
-        move_mount(*top, "", old.fd(), "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0);
+  const Descriptor tmpfs(static_cast<int>(syscall(SYS_fsopen, "tmpfs", FSOPEN_CLOEXEC)));
+  check(tmpfs && syscall(SYS_fsconfig, *tmpfs, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0);
+  const Descriptor top(static_cast<int>(syscall(SYS_fsmount, *tmpfs, FSMOUNT_CLOEXEC, 0)));
+  check(top && syscall(SYS_move_mount, *top, "", old.fd(), "",
+                       MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0);
   std::filesystem::path made;
   for (const auto& name : missing)
     check(mkdirat(*top, (made /= name).c_str(), kMountPointMode) == 0);
   for (const auto& name : names) showEntryIn(old, name, *top);
   // Whatever was written here would vanish with the process.
   mount_attr readOnly{.attr_set = MOUNT_ATTR_RDONLY};
-  check(mount_setattr(*top, "", AT_EMPTY_PATH, &readOnly, sizeof readOnly) == 0);
+  check(syscall(SYS_mount_setattr, *top, "", AT_EMPTY_PATH, &readOnly, sizeof readOnly) == 0);
   // Lookups do not enter a mount on the root directory.
   if (!parent.has_relative_path()) check(fchdir(*top) == 0 && chroot(".") == 0);
 }

@@ -4,7 +4,9 @@
 #include <sched.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <array>
 #include <cstdio>
@@ -69,10 +71,10 @@ Descriptor runPrivateClient(std::vector<std::string> words, MountHandle handle) 
   // The client has a timeout of its own.
   const auto ended = Subprocess(client, std::move(words)).wait();
   if (ended.status != 0) failToMountPrivately(ENODEV, ended.output);
-  Descriptor root(
-      handle == MountHandle::kDirectory
-          ? ::open(point.path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-          : open_tree(AT_FDCWD, point.path().c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
+  Descriptor root(handle == MountHandle::kDirectory
+                      ? ::open(point.path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+                      : static_cast<int>(syscall(SYS_open_tree, AT_FDCWD, point.path().c_str(),
+                                                 OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)));
   if (!root) failAt("open", point.path());
   // The copies in this namespace would keep their clients running after an unmount.
   for (const auto& other : others) umount2(other.point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW);
@@ -165,7 +167,7 @@ void mountPrivatelyAt(const Mount& source, const std::string& point) {
     failToMountPrivately(EINVAL, "a private mount is not possible in a chroot; mount " +
                                      source.source + " on " + point);
   provideMountPoint(point);
-  if (move_mount(*root, "", AT_FDCWD, point.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
+  if (syscall(SYS_move_mount, *root, "", AT_FDCWD, point.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
     failAt("mount the file system on", point);
   std::filesystem::current_path(workingDirectory, ignored);  // the new mounts may cover it
 }

@@ -96,7 +96,7 @@ with_json=0
 for command in $("$tfs" --help | sed -nE 's/^  ([a-z][a-z0-9_]*) .*/\1/p' | grep -vx -e help -e tfs); do
   grep -q -- '^ *--json' <<<"$("$tfs" "$command" --help)" || continue
   [[ $command != mirror && $command != ost ]] || continue # only some verbs have --json; they need more nodes
-  [[ $command != @(bench|doctor|backup|recover|pack|unpack|index) ]] || continue # see monitoring/, snapshots/ and library/
+  [[ $command != @(bench|doctor|backup|recover|pack|unpack|index|bucket) ]] || continue # see monitoring/, snapshots/, library/ and buckets/
   set_arguments "$command"
   "$tfs" "$command" --json "${arguments[@]}" >said || fail "tfs $command --json ends with $?"
   of_json True <said >/dev/null || fail "tfs $command --json: $(cat said)"
