@@ -70,7 +70,7 @@ set_arguments() {
     pool) arguments=(list "$mnt") ;;
     fid2path) arguments=("$mnt" "$("$tfs" path2fid "$strange")") ;;
     getdirstripe) arguments=("$tree") ;;
-    find | du | path2fid | getstripe | project | warmup | locate | heat_get | data_version | getname) arguments=("$strange") ;;
+    find | du | path2fid | getstripe | project | warmup | locate | heat_get | data_version | getname | hsm_state) arguments=("$strange") ;;
     cache) arguments=(status --files "$strange") ;;
     top) arguments=(--once --interval 0 "$mnt") ;;
     profile) arguments=(--fs "$mnt" -- true) ;;
