@@ -15,7 +15,7 @@ objects=${TRAINFS_TEST_OBJECTS:-100000} # a multiple of 1,000
 start_bucket_server
 start_cluster 1
 data=$mnt/data
-fill_bucket "" $objects 100
+fill_bucket "" "$objects" 100
 start_agent
 
 echo "-- link, after $SECONDS s"
@@ -28,7 +28,7 @@ expect 0 s3_count get
 echo "-- ls -lR, after $SECONDS s"
 s3_reset
 ls -lR "$data" >listing
-expect $objects grep -c '^-.* 100 .* f[0-9]*$' listing
+expect "$objects" grep -c '^-.* 100 .* f[0-9]*$' listing
 expect 0 s3_count all
 
 echo "-- backup, after $SECONDS s"
