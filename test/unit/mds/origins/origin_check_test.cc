@@ -26,12 +26,12 @@ TEST_CASE("a repair erases origins and links that are of no use", "[mds]") {
     CHECK(fs.repairs("origin belongs to a missing or non-regular file"));
   }
   fs.restore(fs.linked);
-  fs.put(originKey(fs.linked), "rubbish");
+  fs.put(originKey(fs.linked), "corrupt");
   CHECK(fs.repairs("corrupt origin"));
   const std::string link = encodeBucketLink({"corpus", fs.folder});
   fs.put(bucketLinkKey("corpus"), link);
   fs.requireConsistent();
-  for (const std::string& value : {link, std::string("rubbish")}) {
+  for (const std::string& value : {link, std::string("corrupt")}) {
     fs.put(bucketLinkKey("other"), value);
     CHECK(fs.repairs("corrupt link to a bucket"));
   }
@@ -59,7 +59,7 @@ TEST_CASE("a repair corrects whether a file is dirty", "[mds]") {
 TEST_CASE("a released file that has lost its origin stays unreadable until it is removed",
           "[mds]") {
   Damaged fs;
-  fs.put(originKey(fs.linked), "rubbish");
+  fs.put(originKey(fs.linked), "corrupt");
   CHECK(!fs.repairs("released file has a corrupt origin"));
   fs.change([&](Txn& txn) { txn.erase(originKey(fs.linked)); });
   CHECK(!fs.repairs("released file has no origin"));
