@@ -20,7 +20,7 @@ Refusal checkReleasable(const View& view, const BucketFile& file) {
   if (file.record->dirty)
     return {EBUSY, "it has changes that are not in the bucket; export it first"};
   if (view.get(moveKey(file.inode))) return {EBUSY, "it is being moved"};
-  if (file.sizeBytes != 0 && !isOriginSafe(*file.record, findInode(view, file.inode)->attributes))
+  if (file.sizeBytes != 0 && !isOriginSafe(*file.record, file.sealed))
     return {ENOTSUP,
             "its object has no version ID, so an overwrite in the bucket would destroy the only "
             "copy; turn on the bucket's versioning"};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/paged_scan.h"
 
 namespace trainfs::mds {
@@ -12,11 +13,10 @@ namespace {
 bool isListed(const BucketFile& file, rpc::bucket::ScanList list) {
   using rpc::bucket::ScanList;
   const auto& record = *file.record;
-  const bool lacksVersion = (record.exported || file.sealed) && record.origin.version.empty();
   return list == ScanList::ALL || (list == ScanList::RELEASED && file.released) ||
          (list == ScanList::DIRTY && record.dirty) ||
          (list == ScanList::RELEASABLE && !file.released && !record.dirty && file.sizeBytes > 0 &&
-          !lacksVersion);
+          isOriginSafe(record, file.sealed));
 }
 
 void addToTotals(const BucketFile& file, rpc::bucket::Totals::Builder totals) {

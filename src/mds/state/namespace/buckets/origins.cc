@@ -1,6 +1,5 @@
 #include "mds/state/namespace/buckets/origins.h"
 
-#include "mds/state/model/seals.h"
 #include "mds/state/namespace/inodes.h"
 #include "striping/layout_record.h"
 
@@ -53,8 +52,8 @@ bool haveSameOrigin(const View& view, InodeId one, InodeId other) {
   return second && !second->dirty && first->origin == second->origin;
 }
 
-bool isOriginSafe(const OriginRecord& record, const Attributes& file) {
-  return !record.origin.version.empty() || (!record.exported && !isSealed(file));
+bool isOriginSafe(const OriginRecord& record, bool sealed) {
+  return !record.origin.version.empty() || (!record.exported && !sealed);
 }
 
 }  // namespace trainfs::mds

@@ -27,6 +27,6 @@ bool haveSameOrigin(const View& view, InodeId one, InodeId other);
 
 // Whether the record allows the data to be dropped, apart from being clean. Without a version ID,
 // an overwrite in the bucket would destroy an exported file or a snapshot.
-bool isOriginSafe(const OriginRecord& record, const Attributes& file);
+bool isOriginSafe(const OriginRecord& record, bool sealed);
 
 }  // namespace trainfs::mds

@@ -1,6 +1,7 @@
 // A release: a clean file gives up its data, which its bucket has too. No flag or seal forbids it,
 // because the contents stay the same. The leader has recalled the file. See docs/design/buckets.md.
 #include "mds/state/model/keys.h"
+#include "mds/state/model/seals.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/inodes.h"
@@ -21,7 +22,7 @@ Result<Outcome> run(const ReleaseDataOp& op, const Command& command, Txn& txn) {
       isChanging(txn, op.inode) || txn.get(moveKey(op.inode)))
     return Errno(EBUSY);
   if (op.origin.sizeBytes == 0) return Outcome{.inode = op.inode};
-  if (!isOriginSafe(*record, file->attributes)) return Errno(ENOTSUP);
+  if (!isOriginSafe(*record, isSealed(file->attributes))) return Errno(ENOTSUP);
   const auto old = decodeLayoutOf(*file);
   auto layout = striping::shapeOf(old);
   layout.released = true;
