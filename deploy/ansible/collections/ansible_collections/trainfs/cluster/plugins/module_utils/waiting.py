@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from .cluster import Cluster
 from .disks import target_name
-from .failed_osts import FailedOsts, failed_index
+from .failed_osts import FailedOsts, failed_index, label
 from .system import Failure, Json
 
 METADATA_FINDINGS = ("no_quorum", "no_leader", "no_route", "wrong_name", "replica_", "mdt_")
@@ -90,7 +90,7 @@ def judge(cluster: Cluster, goal: Json, failed: FailedOsts) -> Verdict:
         if until == "may_stop":
             obstacles = chains_at_risk(chains, goal["osts"])
         else:
-            names = tuple(f"{cluster.fsname}-{target_name('ost', index)}" for index in goal["osts"])
+            names = tuple(label(cluster, index) for index in goal["osts"])
             obstacles = [each for each in problems(health, DATA_FINDINGS) if each.startswith(names)]
             obstacles += chains_catching_up(chains, goal["osts"])
         if obstacles:
