@@ -12,8 +12,6 @@ namespace {
 constexpr std::chrono::seconds kLongRestore{10};
 // Between the starts of two requests for a file, in case the MDS replies without waiting.
 constexpr std::chrono::milliseconds kRestoreRequestSpacing{250};
-// An unreachable bucket can delay thousands of files.
-constexpr size_t kRestoreLinesPerMinute = 16;
 
 // The MDS's queue is full, or no agent has the bucket now.
 bool isRestoreDelayed(int error) {
@@ -140,13 +138,9 @@ void FileRestores::noteDelay(File& file, const RestoreReply& reply, Endings& end
 }
 
 // The kernel repeats a read that has failed.
-void FileRestores::log(std::string line) {
-  if (const auto now = Clock::now(); now - loggedSince_ >= std::chrono::minutes(1)) {
-    loggedSince_ = now;
-    logged_.clear();
-  }
-  if (logged_.size() == kRestoreLinesPerMinute || std::ranges::count(logged_, line) != 0) return;
-  spdlog::warn("{}", logged_.emplace_back(std::move(line)));
+// An unreachable bucket can delay thousands of files.
+void FileRestores::log(const std::string& line) {
+  if (logged_.isDue(line)) spdlog::warn("{}", line);
 }
 
 void FileRestores::takeUnwanted(File& file, Endings& endings) {

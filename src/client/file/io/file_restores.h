@@ -13,6 +13,7 @@
 
 #include "client/file/bucket_calls.h"
 #include "client/file/io/io_context.h"
+#include "protocol/refusal_log.h"
 #include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
@@ -68,7 +69,7 @@ class FileRestores {
       EXCLUDES(mutex_);
   void requeue(InodeId id) EXCLUDES(mutex_);
   void noteDelay(File& file, const RestoreReply& reply, Endings& endings) REQUIRES(mutex_);
-  void log(std::string line) REQUIRES(mutex_);
+  void log(const std::string& line) REQUIRES(mutex_);
   static void takeUnwanted(File& file, Endings& endings);
   static void end(Endings endings);
 
@@ -80,8 +81,7 @@ class FileRestores {
   std::deque<InodeId> queued_ GUARDED_BY(mutex_);
   size_t inFlight_ GUARDED_BY(mutex_) = 0;
   bool isStopped_ GUARDED_BY(mutex_) = false;
-  std::vector<std::string> logged_ GUARDED_BY(mutex_);  // since `loggedSince_`
-  Clock::time_point loggedSince_ GUARDED_BY(mutex_);
+  RefusalLog logged_ GUARDED_BY(mutex_);
 };
 
 }  // namespace trainfs::client
