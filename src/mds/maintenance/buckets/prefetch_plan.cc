@@ -18,7 +18,7 @@ constexpr size_t kPrefetchTurnsTriedMax = 64;
 bool suitsPrefetch(const View& view, InodeId inode, const PrefetchWalk& walk) {
   const auto file = findIntactInode(view, inode);
   if (!file || !file->isRegular() || file->attributes.sizeBytes > kPrefetchedBytesMax ||
-      isSealed(file->attributes) != walk.sealed || !decodeLayoutOf(*file).released)
+      isSealed(file->attributes) != walk.sealed || !isReleased(*file))
     return false;
   const auto record = findOrigin(view, inode);
   return record && record->origin.bucket == walk.bucket;

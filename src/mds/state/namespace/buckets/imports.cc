@@ -29,7 +29,7 @@ Status mayRemoveImported(const View& view, const InodeRecord& file, const Origin
   if (!file.isRegular() || !record || record->origin != origin) return Errno(ESTALE);
   if (isSealed(file.attributes)) return Errno(EROFS);
   if (isChanging(view, inode)) return Errno(EBUSY);
-  if (onlyReleased) return decodeLayoutOf(file).released ? Status(Done{}) : Errno(ESTALE);
+  if (onlyReleased) return isReleased(file) ? Status(Done{}) : Errno(ESTALE);
   // A user who has made a hard link means to keep the file.
   if (record->dirty || file.attributes.links > 1) return Errno(EBUSY);
   return Done{};

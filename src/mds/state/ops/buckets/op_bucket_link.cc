@@ -30,7 +30,7 @@ Result<Outcome> run(const ForgetOriginsOp& op, const Command& /*command*/, Txn& 
   for (const InodeId inode : op.files) {
     const auto record = findOrigin(txn, inode);
     const auto file = findIntactInode(txn, inode);
-    if (record && record->origin.bucket == op.bucket && file && !decodeLayoutOf(*file).released)
+    if (record && record->origin.bucket == op.bucket && file && !isReleased(*file))
       txn.erase(originKey(inode));
   }
   return Outcome{};
