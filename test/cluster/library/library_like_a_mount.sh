@@ -14,6 +14,8 @@ declared() { grep -oE '\btrainfs_[a-z_]+\(' "$ROOT/$1" | tr -d '(' | sort -u; }
 exported() { nm -D --defined-only "$TRAINFS_LIBRARY" | sed -n "s/.* T \(.*\)@@$1$/\1/p" | sort; }
 expect "$(declared include/trainfs.h)" exported TRAINFS_1
 expect "$(declared src/library/agent/trainfs_agent.h)" exported TRAINFS_PRIVATE
+expect "$({ declared include/trainfs.h && declared src/library/agent/trainfs_agent.h; } | sort -u)" \
+  sh -c "nm -D --defined-only --without-symbol-versions '$TRAINFS_LIBRARY' | awk '\$2 == \"T\" { print \$3 }' | sort"
 ! grep -E 'libstdc|spdlog|libfmt|toml' <(ldd "$TRAINFS_LIBRARY") || fail "the library shares C++ libraries with its host"
 
 # The example of the manual page, built as its reader would.
