@@ -14,6 +14,7 @@
 #include "snapshot/mds_walk.h"
 #include "snapshot/tree_remove.h"
 #include "trainfs/protocol/changes.h"
+#include "tree/bucket_tasks.h"
 #include "tree/file_origin.h"
 
 namespace trainfs::tfs {
@@ -38,9 +39,10 @@ Stamp stampOf(const struct stat& status) {
           {status.st_ctim.tv_sec, status.st_ctim.tv_nsec}};
 }
 
-// Returns TreeReleased, as the MDS does for the files that it clones itself.
+// Returns TreeReleased, as the MDS does for the files that it clones itself. Call it before the
+// clone, while the mount still has the source in its cache.
 uint8_t releasedStateOf(const Folder& in, const std::string& name, const struct stat& status) {
-  if (!S_ISREG(status.st_mode) || status.st_size == 0 || !isReleasedLayout(layoutTextOf(in, name)))
+  if (!S_ISREG(status.st_mode) || status.st_size == 0 || !isReleasedFile(in.procPath(name)))
     return 0;
   const Descriptor file(
       openat(in.fd(), name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
@@ -230,9 +232,10 @@ class TreeClone {
     const bool isDirect = status->st_nlink == 1 && isOnSameMdt(status->st_ino, home);
     node.isSealed = options_.seal && isDirect && S_ISREG(status->st_mode);
     queue_.add(place.get(), [this, place, name, status = *status, isDirect, &node, &to] {
+      const uint8_t released = releasedStateOf(place->source, name, status);
       node.isCopied = isDirect ? copyEntry(place->source, name, status, to, name, node.isSealed)
                                : links_.link(place->source, name, status, to, name);
-      if (node.isCopied) released_ |= releasedStateOf(place->source, name, status);
+      if (node.isCopied) released_ |= released;
     });
   }
 
@@ -337,6 +340,7 @@ CloneTotals cloneEntry(const Folder& from, const std::string& name, const Folder
     return cloneTree(from.open(name), to.makePrivate(newName, status.st_ino),
                      {.perFile = perFile, .skippedInode = to.stat().st_ino});
   }
+  const uint8_t released = releasedStateOf(from, name, status);
   LinkedClones links(to);
   const bool isCopied = links.link(from, name, status, to, newName);
   links.finish();
@@ -345,7 +349,7 @@ CloneTotals cloneEntry(const Folder& from, const std::string& name, const Folder
   return {.files = 1,
           .bytes = static_cast<uint64_t>(status.st_size),
           .isConsistent = true,
-          .released = releasedStateOf(from, name, status)};
+          .released = released};
 }
 
 }  // namespace trainfs::tfs

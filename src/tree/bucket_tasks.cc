@@ -1,6 +1,7 @@
 #include "tree/bucket_tasks.h"
 
 #include <fcntl.h>
+#include <sys/xattr.h>
 
 #include <algorithm>
 #include <thread>
@@ -15,6 +16,7 @@ namespace {
 
 using rpc::bucket::TaskKind;
 
+constexpr const char* kReleasedHintXattr = "system.trainfs.maybe_released";
 constexpr size_t kBucketTaskThreads = 16, kBucketTasksMax = 1024;
 constexpr std::chrono::milliseconds kBucketTaskWait{200}, kBucketRetryPause{50};
 // A writer's close reaches the MDS a moment after it has returned.
@@ -91,6 +93,9 @@ Descriptor openForBucketCall(const std::string& path) {
 }
 
 bool isReleasedFile(const std::string& path) {
+  // The mount often knows this. The layout always costs a request to the MDS.
+  if (char cached = 0; getxattr(path.c_str(), kReleasedHintXattr, &cached, 1) == 1 && cached == '0')
+    return false;
   const auto layout = readLayout(path);
   return layout && layout->released;
 }

@@ -12,7 +12,19 @@ namespace trainfs::client {
 
 namespace {
 
+// A release recalls the file, but a restore does not. So only "no" is certain.
+bool mayBeReleased(Client& client, InodeId id) {
+  const auto inode = client.inodes().obtain(id);
+  const MutexLock lock(inode->mutex);
+  return !client.coherence().mayCache() || !inode->isCached() || !inode->layout ||
+         inode->isReleased();
+}
+
 void getxattr(fuse_req_t req, fuse_ino_t id, const char* name, size_t size) {
+  if (std::string_view(name) == "system.trainfs.maybe_released") {
+    const auto request = Request::begin(req);
+    return request->xattr(mayBeReleased(request->client(), inodeOf(req, id)) ? "1" : "0", size);
+  }
   if (std::string_view(name).starts_with(kMountAttributes))
     return mountAttribute(Request::begin(req), name, size);
   if (auto valid = ops::checkXattrName(name); !valid) {

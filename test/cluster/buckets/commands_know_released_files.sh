@@ -43,6 +43,16 @@ says 0 "0 problems" fsck "$mnt"
 expect "" bucket_findings
 expect 0 s3_count get
 
+# Files that are not released cost no request for their layouts.
+mkdir "$mnt/plain"
+cp source/samples/* "$mnt/plain/"
+minicluster remount "$mnt"
+"$tfs" pack "$mnt/plain" "$WORK/packed-plain"
+"$tfs" warmup "$mnt/plain"
+for i in $(seq 30); do "$tfs" clone "$mnt/plain/$i.txt" "$mnt/clone-$i"; done
+layouts=$(counter "$mnt" mds.getxattr || echo 0)
+[ "$layouts" -lt 20 ] || fail "$layouts requests for extended attributes"
+
 # One thread packs one shard, so only requests ahead of its reads can fill the agent.
 s3_fault hold kind=get
 "$tfs" pack -j 1 "$data/samples" "$mnt/packed" >pack.out 2>&1 &
