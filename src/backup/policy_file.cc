@@ -9,7 +9,7 @@
 #include "backup/manifest.h"
 #include "backup/policy.h"
 #include "backup/status.h"
-#include "base/server_list.h"
+#include "process/mount_source.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::backup {
@@ -59,14 +59,6 @@ std::string pathOf(const toml::node& node, const std::string& key) {
   if (path[0] != '/') refuse(node, key + " must be an absolute path");
   while (path.size() > 1 && path.back() == '/') path.pop_back();
   return path;
-}
-
-bool isMountSource(const std::string& text) {
-  const size_t colon = text.find(":/");
-  std::vector<HostPort> servers;
-  return colon != std::string::npos && text.find('/') == colon + 1 &&
-         text.find("//") == std::string::npos &&
-         parseServerList(text.substr(0, colon), servers).empty();
 }
 
 std::vector<std::string> listOf(const toml::node& node, const std::string& key) {
@@ -213,13 +205,15 @@ Policy policyOf(const toml::table& file) {
   const toml::node* classes = nullptr;
   for (const auto& [key, value] : settingsOf(file, "")) {
     if (key == "source") {
-      if (isMountSource(textOf(*value, key)))
+      const std::string text = textOf(*value, key);
+      if (MountSource parsed; text[0] != '/' && parseMountSource(text, parsed).empty())
         refuse(*value, "source must be an absolute path; give HOST:/FSNAME as mount-source");
       policy.source = pathOf(*value, key);
     } else if (key == "mount-source") {
       policy.mountSource = textOf(*value, key);
       while (policy.mountSource.ends_with('/')) policy.mountSource.pop_back();
-      if (!isMountSource(policy.mountSource))
+      if (MountSource parsed; policy.mountSource.find("//") != std::string::npos ||
+                              !parseMountSource(policy.mountSource, parsed).empty())
         refuse(*value, "mount-source must have the form HOST[,HOST...]:/FSNAME[/PATH]");
     } else if (key == "exclude") {
       policy.exclude = patternsOf(*value, key);

@@ -75,8 +75,14 @@ int runBucket(int argc, char** argv) {
   words.erase(words.begin());
   if (const auto wrong = checkBucketCommand(*verb, words, parsed); !wrong.empty())
     return usageError(kBucketCommand, wrong);
-  return reportingFailures(kBucketCommand,
-                           [&] { return runBucketVerb(verb->name, words, options); });
+  return reportingFailures(kBucketCommand, [&] {
+    try {
+      return runBucketVerb(verb->name, words, options);
+    } catch (const Failure& error) {
+      if (*error.what() != '\0') throw;
+      return error.code;  // withOneSource() has reported it
+    }
+  });
 }
 
 constexpr const char* kBucketHelp = R"(Usage: tfs bucket link [--merge] DIR NAME

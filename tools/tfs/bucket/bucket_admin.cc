@@ -34,16 +34,10 @@ size_t fileSystemPartOf(const std::string& source) {
 }
 
 Mount onlyMountedFileSystem() {
-  const auto mounts = trainfsMounts();
-  const auto isSame = [&](const Mount& other) {
-    return other.fsname == mounts[0].fsname &&
-           std::ranges::find_first_of(other.servers, mounts[0].servers) != other.servers.end();
-  };
-  if (mounts.empty())
-    throw Failure(ENODEV, "no trainfs file system is mounted; name one as HOST:/FSNAME");
-  if (!std::ranges::all_of(mounts, isSame))
-    throw Failure(kExitUsage, "specify one file system: a path on it, or HOST:/FSNAME");
-  return withPresentServers(mounts[0]);
+  Mount chosen;
+  const auto take = [&](const Mount& mount) { return chosen = mount, 0; };
+  if (const int code = withOneSource(kBucketCommand, {}, take); code != 0) throw Failure(code, "");
+  return chosen;
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "admin/output/sizes.h"
 #include "tfs/bucket/bucket_admin.h"
 #include "tfs/bucket/transfer.h"
+#include "tfs/move/migration_report.h"
 #include "tfs/move/space_need.h"
 
 namespace trainfs::tfs {
@@ -36,7 +37,7 @@ class Unlinker {
     forgetOrigins();
     if (before.dirtyFiles != 0)
       warning(kBucketCommand, fmt::format("changes that were not exported stay only here: {}",
-                                          countedBucketFiles(before.dirtyFiles)));
+                                          countedFiles(before.dirtyFiles)));
     if (inSnapshots_ != 0)
       warning(kBucketCommand, fmt::format("released files in snapshots: {}; they stay readable "
                                           "only while an agent has the bucket '{}'",
@@ -56,8 +57,8 @@ class Unlinker {
     if (options_.drops) return;
     if (!options_.loads)
       refuse(fmt::format("the data of {} ({}), {} of them in snapshots, is only in the bucket",
-                         countedBucketFiles(totals.releasedFiles),
-                         formatBytes(totals.releasedBytes), totals.sealedReleasedFiles));
+                         countedFiles(totals.releasedFiles), formatBytes(totals.releasedBytes),
+                         totals.sealedReleasedFiles));
     admin_.requireAgent(name_);
     transfer_.plan(totals.releasedFiles, totals.releasedBytes);
     const ClusterStatus status = askCluster(admin_.fileSystem());
@@ -116,7 +117,7 @@ class Unlinker {
       else if (error.code != ENOENT)
         failures_.add(admin_.shownPathOf({removable[i].getInode()}), error.code, error.message);
     }
-    if (!options_.quiet && dropped_ != 0) showProgress("removed " + countedBucketFiles(dropped_));
+    if (!options_.quiet && dropped_ != 0) showProgress("removed " + countedFiles(dropped_));
   }
 
   // ENOENT: it has no name, and exists only while a program keeps it open.
@@ -172,9 +173,9 @@ class Unlinker {
                         printable(name_));
     fmt::print("unlinked {}", printable(name_));
     if (options_.loads)
-      fmt::print("; loaded {} ({})", countedBucketFiles(transfer_.doneFiles()),
+      fmt::print("; loaded {} ({})", countedFiles(transfer_.doneFiles()),
                  formatBytes(transfer_.doneBytes()));
-    if (options_.drops) fmt::print("; removed {}", countedBucketFiles(dropped_));
+    if (options_.drops) fmt::print("; removed {}", countedFiles(dropped_));
     std::puts("");
   }
 

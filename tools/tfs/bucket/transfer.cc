@@ -11,6 +11,7 @@
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/move/file_set.h"
+#include "tfs/move/migration_report.h"
 #include "tfs/move/space_need.h"
 #include "tree/layout_xattr.h"
 
@@ -65,15 +66,11 @@ void checkStillLoaded(const FileSet& set, Failures& failures) {
            nullptr);
   if (released != 0)
     failures.add(set.paths().size() == 1 ? set.paths().front() : set.mount().point, ENOSPC,
-                 "it does not fit: the agents have released " + countedBucketFiles(released) +
+                 "it does not fit: the agents have released " + countedFiles(released) +
                      " again; see 'tfs df'");
 }
 
 }  // namespace
-
-std::string countedBucketFiles(uint64_t count) {
-  return fmt::format("{} {}", count, count == 1 ? "file" : "files");
-}
 
 Failure loadDoesNotFit(const std::string& shortage) {
   return {ENOSPC, shortage +
@@ -134,7 +131,7 @@ void BucketTransfer::showBar() const {
   const uint64_t partial = tasks_.partialBytes();
   const double share = std::min(1.0, static_cast<double>(endedBytes_ + partial) / plannedBytes_);
   showProgress(fmt::format("{} {}/{}{}", progressBar(share), endedFiles_,
-                           countedBucketFiles(plannedFiles_),
+                           countedFiles(plannedFiles_),
                            progressRate(share, doneBytes_ + partial, seconds())));
 }
 
@@ -153,7 +150,7 @@ void BucketTransfer::printSummary() const {
   const char* verb = kind_ == rpc::bucket::TaskKind::RESTORE   ? "loaded"
                      : kind_ == rpc::bucket::TaskKind::RELEASE ? "released"
                                                                : "exported";
-  fmt::print("{} {} ({})", verb, countedBucketFiles(doneFiles_), formatBytes(doneBytes_));
+  fmt::print("{} {} ({})", verb, countedFiles(doneFiles_), formatBytes(doneBytes_));
   if (skippedFiles_ != 0) fmt::print(", nothing to do for {}", skippedFiles_);
   if (localFiles_ != 0) fmt::print(", {} not in a bucket", localFiles_);
   if (failures_.count() != 0) fmt::print(", {} failed", failures_.count());

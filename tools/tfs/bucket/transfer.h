@@ -11,8 +11,6 @@
 
 namespace trainfs::tfs {
 
-std::string countedBucketFiles(uint64_t count);  // "1 file"
-
 // The error for a load that does not fit. `shortage` is that of SpaceNeed.
 Failure loadDoesNotFit(const std::string& shortage);
 

@@ -10,15 +10,15 @@
 namespace trainfs::tfs {
 namespace {
 
-std::string countedFiles(uint64_t count) {
-  return std::to_string(count) + (count == 1 ? " file" : " files");
-}
-
 double fractionOf(uint64_t part, uint64_t whole) {
   return part >= whole ? 1 : static_cast<double>(part) / static_cast<double>(whole);
 }
 
 }  // namespace
+
+std::string countedFiles(uint64_t count) {
+  return std::to_string(count) + (count == 1 ? " file" : " files");
+}
 
 std::string progressBar(const MigrationTotals& totals, uint64_t doneBytes) {
   const double done = totals.plannedBytes != 0
