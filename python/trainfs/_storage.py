@@ -133,6 +133,9 @@ class MountStorage:
             return list(entries)
 
     def is_released(self, path: str) -> bool:
+        with contextlib.suppress(OSError):  # an older client
+            if os.getxattr(path, "system.trainfs.maybe_released") == b"0":  # this needs no request to the MDS
+                return False
         try:
             return _RELEASED in os.getxattr(path, "trainfs.layout").decode().splitlines()
         except OSError:  # another file system

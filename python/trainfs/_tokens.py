@@ -40,7 +40,7 @@ class _TokenFile(NamedTuple):
     mtime: int
     dtype: Any
     offset: int  # of the first token
-    is_checked: bool = True  # for a header
+    is_checked: bool = True  # False: the kind, the type and the offset are those of the first file
 
     @property
     def tokens(self) -> int:
@@ -78,12 +78,11 @@ class TokenDataset(ShardedDataset):
         self._given = None if dtype is None else numpy.dtype(dtype), offset
         self._files: list[_TokenFile] = []
         for each in self._list(path):
-            # Reading the start of each released file would download the corpus, so the first file stands for them.
-            needs_header = not self._files or self._files[0].kind == "NumPy" or each.endswith(".npy")
-            self._files.append(self._describe(each, *self._given, needs_header or not self._storage.is_released(each)))
-        if len(kinds := {file.kind: file.path for file in self._files}) > 1:
-            found = " and ".join(f"{kind} files such as {each}" for kind, each in kinds.items())
-            raise ValueError(f"{path} has {found}; give one file, or keep each kind in its own directory")
+            file = self._assume(each) or self._describe(each, *self._given)
+            if self._files and file.kind != (first := self._files[0]).kind:
+                found = f"{first.kind} files such as {first.path} and {file.kind} files such as {each}"
+                raise ValueError(f"{path} has {found}; give one file, or keep each kind in its own directory")
+            self._files.append(file)
         self._shards = [(file, part) for file in self._files for part in split_evenly(self._windows(file), file.size)]
         if not self._shards:
             raise ValueError(f"{path} has no .bin or .npy file with at least {length} tokens")
@@ -123,9 +122,28 @@ class TokenDataset(ShardedDataset):
     def _bytes(self, file: Any, offset: int, length: int) -> bytes:
         return self._storage.read_ranges([(file, offset, length)])[0]
 
-    def _describe(self, path: str, given: Any, offset: int | None, peeks: bool = True) -> _TokenFile:
+    def _assume(self, path: str) -> _TokenFile | None:
+        """Reading the header of each released file would download the corpus, so the first file stands for them.
+
+        Returns None if the file is not released, or if its name or size shows that it is not like the first.
+        """
+        if not self._files or path[-4:].lower() != (first := self._files[0]).path[-4:].lower():
+            return None
+        index, is_megatron = path.removesuffix(".bin") + ".idx", first.kind == "Megatron"
+        if not self._storage.is_released(path) and not (
+            is_megatron and self._exists(index) and self._storage.is_released(index)
+        ):
+            return None
+        if path.endswith(".bin") and self._exists(index) != is_megatron:
+            return None
+        status = self._storage.status(path)
+        if status.st_size < first.offset or (status.st_size - first.offset) % first.dtype.itemsize:
+            return None
+        return first._replace(path=path, size=status.st_size, mtime=status.st_mtime_ns, is_checked=False)
+
+    def _describe(self, path: str, given: Any, offset: int | None) -> _TokenFile:
         file = self._storage.open(path)
-        status, head = self._storage.status(file), self._bytes(file, 0, _NPY_HEADER_BYTES_MAX) if peeks else b""
+        status, head = self._storage.status(file), self._bytes(file, 0, _NPY_HEADER_BYTES_MAX)
         size = status.st_size
         if head.startswith(_NPY_MAGIC):
             kind, (dtype, start, end) = "NumPy", _npy_layout(path, head)
@@ -147,7 +165,7 @@ class TokenDataset(ShardedDataset):
             raise ValueError(f"{path} has {size} bytes, but its header or its .idx file says {end}")
         if size < start or (size - start) % dtype.itemsize:
             raise ValueError(f"{path} does not hold a whole number of {dtype} tokens; check dtype and offset")
-        return _TokenFile(path, kind, size, status.st_mtime_ns, dtype, start, peeks)
+        return _TokenFile(path, kind, size, status.st_mtime_ns, dtype, start)
 
     def _megatron_layout(self, path: str) -> tuple[Any, int, int] | None:
         """Returns the type, and where the tokens begin and end."""
@@ -177,10 +195,17 @@ class TokenDataset(ShardedDataset):
 
     def _open_shard(self, number: int) -> OpenShard:
         file, part = self._shards[number]
-        if not file.is_checked and self._describe(file.path, *self._given).kind != file.kind:
-            raise ValueError(
-                f"{file.path} is not a {file.kind} file like the others; keep each kind in its own directory"
-            )
+        if not file.is_checked:
+            found = self._describe(file.path, *self._given)
+            if found.kind != file.kind:
+                raise ValueError(
+                    f"{file.path} is not a {file.kind} file like the others; keep each kind in its own directory"
+                )
+            if (found.dtype, found.offset) != (file.dtype, file.offset):
+                raise ValueError(
+                    f"{file.path} has another type or header size than {self._files[0].path}, and was released when "
+                    "the dataset was opened; run `tfs bucket load` on the directory, and open the dataset again"
+                )
         shard = _TokenShard([file.path], part, self._windows(file))
         shard.source, shard.files[0] = file, self._storage.open(file.path)
         return shard

@@ -23,6 +23,18 @@ for name in cp tar map seek direct shared cached warm clone migrate touch emptie
   ln object "objects/$name"
 done
 head -c 1000 object >objects/mdt/small
+if /usr/bin/python3 -c 'import numpy'; then
+  mkdir objects/{numpy,megatron}
+  /usr/bin/python3 - <<'END'
+import numpy, struct
+for name in "abcd":
+    tokens = numpy.full(750000, ord(name), "<i4" if name == "c" else "<u2")
+    numpy.save(f"objects/numpy/{name}.npy", tokens)
+    tokens.tofile(f"objects/megatron/{name}.bin")
+    with open(f"objects/megatron/{name}.idx", "wb") as index:
+        index.write(struct.pack("<9sQBQQiq", b"MMIDIDX", 1, 4 if name == "c" else 8, 1, 0, len(tokens), 0))
+END
+fi
 put_tree "" objects
 "$tfs" setstripe -E 64K -L mdt -E -1 "$data/mdt"
 start_agent
@@ -153,7 +165,17 @@ for path in sys.argv[1:]:
     tokens = TokenDataset(path, 100, dtype="uint8")
     assert bytes(list(tokens[len(tokens) - 1])) == open("object", "rb").read()[-100:]
 END
-  downloads 0 tokens/b.bin
+  /usr/bin/python3 - "$data" "trainfs://$(mds_address)/trainfs/data" <<'END'
+import sys, unittest
+from trainfs.datasets import TokenDataset
+for path in (f"{sys.argv[1]}/numpy", f"{sys.argv[2]}/megatron"):
+    tokens = TokenDataset(path, 100)
+    assert list(tokens[len(tokens) - 1]) == [ord("d")] * 100
+    unittest.TestCase().assertRaisesRegex(ValueError, "another type", tokens.__getitem__, 2 * 7500)
+    tokens = TokenDataset(path, 100)  # That has downloaded the file of the other type.
+    assert len(tokens) == 4 * 7500 and list(tokens[2 * 7500]) == [ord("c")] * 100
+END
+  for key in tokens/b.bin numpy/b.npy megatron/b.{bin,idx}; do downloads 0 "$key"; done
 else
   skip_part "there is no python3-numpy"
 fi
