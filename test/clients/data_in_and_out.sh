@@ -25,12 +25,20 @@ block() {
 follow() {
   local lines
   lines=$(block "$1")
-  env -u AWS_SHARED_CREDENTIALS_FILE HOME="$WORK/home" PATH="${tfs%/*}:$PATH" bash -exo pipefail -c "$lines"
+  env -u AWS_SHARED_CREDENTIALS_FILE -u TRAINFS_BUILD HOME="$WORK/home" PATH="${tfs%/*}:$PATH" bash -exo pipefail -c "$lines"
 }
 released() { "$tfs" find "$mnt/texts" -L released | wc -l; }
 
-ln -s "$ROOT/tools" tools
-ln -s "$build" build
+# A checkout after the quickstart, which has not built the agent. Its tools/build takes the agent from the real build.
+mkdir -p tools build/src/bucket_agent
+cp -r "$ROOT"/tools/{minicluster,trainfs_minicluster,meson.build} tools/
+ln -s "$ROOT/tools/dev" tools/
+ln -s "$build"/{tools,build.ninja} build/
+echo >build/tools-build-options
+install /dev/stdin tools/build <<END
+#!/bin/sh
+ln -s "$build/\$TARGETS" "\$1/\$TARGETS"
+END
 install -D -m 600 "$WORK/credentials" home/.aws/credentials
 mkdir -p texts/train
 cp -rL /usr/share/common-licenses texts/
@@ -42,6 +50,7 @@ echo "-- three commands and one file"
 block '[bucket.corpus]' >bucket.toml
 expect 3 wc -l < <(block quickstart_train)
 follow quickstart_train | tee training
+grep -q "building trainfs-bucket-agent" training || fail "the agent was not built"
 grep -q "reloaded and verified" training || fail "the training wrote no checkpoint"
 expect "$objects" s3_count get
 minicluster remount "$mnt" # Not even the client's cache has the files.

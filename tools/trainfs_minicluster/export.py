@@ -200,5 +200,10 @@ def export(cluster: Cluster, wanted_host: str | None, config_dir: str) -> None:
     say(f"  systemctl enable --now {' '.join(unit.name() for unit in units)}")
     mounts = [cluster.nodes[name]["mount"] for name in cluster.all("client")]
     say(f"  mount -t trainfs {shlex.quote(source)} {shlex.quote(mounts[0] if mounts else '/mnt/trainfs')}")
+    for name in cluster.all("agent"):  # Its unit has another user, who needs a copy of the credentials.
+        say(f"{name} was not exported, and reads of released files wait until an agent runs.")
+        say(
+            f"  Run one as a service, with the buckets of {cluster.nodes[name]['config']}; see trainfs-bucket-agent(8)."
+        )
     if not keys:
         say("The file system has no keys, and its servers will listen on all addresses. See tfs-auth(1).")

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 import subprocess
 
-from .machine import Failure
+from .machine import Failure, read_text, say
 
 # The modules are in tools/ of a checkout, or in PREFIX/share/trainfs/ of an installation.
 HOME = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
@@ -39,6 +40,29 @@ def program(name: str) -> str:
     packages = {"trainfs-client": "trainfs-client", "tfs": "trainfs-tools", "trainfs-bucket-agent": name}
     package = packages.get(name, "trainfs-server")
     raise Failure(f"{name} is not in {', '.join(OWN_DIRECTORIES)} or on PATH; install the package {package}")
+
+
+def build_agent_if_missing() -> None:
+    """The quickstart leaves the agent out. This builds it, in a directory that tools/build has configured."""
+    name = "trainfs-bucket-agent"
+    if not BUILD or not IN_CHECKOUT or built(name):
+        return
+    options = read_text(os.path.join(BUILD, "tools-build-options"))
+    if options is None:
+        return
+    script, target = os.path.join(HOME, "build"), f"{BUILD_FOLDERS[name]}/{name}"
+    if f"{target}:" not in (read_text(os.path.join(BUILD, "build.ninja")) or ""):
+        with contextlib.suppress(Failure):
+            program(name)  # it may be installed
+            return
+        raise Failure(
+            f"{BUILD} lacks {name}, which needs Go and its modules; run: {script} {BUILD} -Dbucket_agent=enabled"
+        )
+    say(f"building {name}; the first time, this takes a few minutes")
+    # With other options, the script would configure the directory again.
+    command = ["env", f"TARGETS={target}", script, BUILD, *options.split()]
+    if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode != 0:
+        raise Failure(f"cannot build {name}; see the messages above")
 
 
 def output_of(name: str, option: str) -> str:
