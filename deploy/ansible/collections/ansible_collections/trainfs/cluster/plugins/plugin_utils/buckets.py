@@ -7,6 +7,7 @@ from typing import Any
 
 from ..module_utils.bucket_agent import CREDENTIALS
 from ..module_utils.system import Json
+from .switches import switch
 
 # The keys that go into the file of credentials instead, with their names there.
 SECRET_KEYS = {
@@ -14,7 +15,6 @@ SECRET_KEYS = {
     "secret-access-key": "aws_secret_access_key",
     "session-token": "aws_session_token",
 }
-FALSE_WORDS = ("false", "no", "off", "0")
 
 
 def parse_buckets(value: Any) -> Json:
@@ -51,7 +51,10 @@ def problems_of(bucket: Json) -> list[str]:
         found.append("needs both access-key-id and secret-access-key")
     if "profile" in bucket and "credentials-file" not in bucket:
         found.append("has a profile, but no credentials-file")
-    switches = sum(str(bucket.get(key, False)).lower() not in FALSE_WORDS for key in ("instance-metadata", "anonymous"))
+    try:
+        switches = sum(switch(bucket.get(key, False)) for key in ("instance-metadata", "anonymous"))
+    except ValueError:  # its message quotes the value
+        return [*found, "needs true or false for instance-metadata and anonymous"]
     if has_secrets + ("credentials-file" in bucket) + switches != 1:
         found.append("needs exactly one of access-key-id, credentials-file, instance-metadata and anonymous")
     return found

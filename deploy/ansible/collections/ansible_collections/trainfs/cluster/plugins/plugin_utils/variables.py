@@ -12,6 +12,7 @@ from typing import Any
 from ..module_utils.bucket_agent import AGENT
 from ..module_utils.system import Json
 from .buckets import parse_buckets
+from .switches import switch
 
 # The playbooks set these keys, or they are meant for a single start.
 RESERVED_KEYS = {
@@ -52,13 +53,6 @@ def list_of(parse: Callable[[Any], str]) -> Callable[[Any], list[str]]:
         return [parse(each) for each in (values if isinstance(values, list) else [values])]
 
     return parse_all
-
-
-def switch(value: Any) -> bool:
-    word = str(value).lower()
-    if word not in ("true", "yes", "on", "1", "false", "no", "off", "0"):
-        raise ValueError(f"is {value!r}, but must be true or false")
-    return word in ("true", "yes", "on", "1")
 
 
 def seconds(value: Any) -> int:
