@@ -164,7 +164,10 @@ std::string BucketAdmin::shownPath(const std::string& fromRoot) const {
 }
 
 std::string BucketAdmin::shownPathOf(InodeId inode) {
-  const auto path = pathOf(inode);
+  return shownPathOf(inode, pathOf(inode));
+}
+
+std::string BucketAdmin::shownPathOf(InodeId inode, const std::optional<std::string>& path) const {
   return path && !path->empty() ? shownPath(*path) : formatFid(inode);
 }
 

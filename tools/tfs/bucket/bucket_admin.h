@@ -59,6 +59,8 @@ class BucketAdmin {
   // As the user would write it.
   std::string shownPath(const std::string& fromRoot) const;
   std::string shownPathOf(InodeId inode);  // or its FID
+  // The same with the result of pathOf().
+  std::string shownPathOf(InodeId inode, const std::optional<std::string>& path) const;
 
   // Visits the pages of a scan of all MDTs, and shows a count on a terminal.
   using Files = capnp::List<rpc::bucket::File>::Reader;

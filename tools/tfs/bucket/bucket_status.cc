@@ -107,8 +107,9 @@ nlohmann::json bucketReportJson(const BucketReport& report) {
 void listDirtyFiles(BucketAdmin& admin, const std::string& name, bool json) {
   admin.scan(name, rpc::bucket::ScanList::DIRTY, [&](BucketAdmin::Files files) {
     for (const auto file : files) {
-      if (file.getSealed() || !admin.pathOf({file.getInode()})) continue;
-      const std::string path = admin.shownPathOf({file.getInode()});
+      const auto found = file.getSealed() ? std::nullopt : admin.pathOf({file.getInode()});
+      if (!found) continue;
+      const std::string path = admin.shownPathOf({file.getInode()}, found);
       hideProgress();
       if (json)
         printJsonLine({{"path", path},

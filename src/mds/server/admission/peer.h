@@ -6,6 +6,7 @@
 
 #include "auth/audit.h"
 #include "auth/key_info.h"
+#include "mds/base/roles.h"
 
 namespace trainfs::mds {
 
@@ -18,8 +19,7 @@ struct Peer {
 
   // As in NFS: on a node whose root is trusted, only root can use such a port.
   bool hasReservedPort() const { return port < kFirstUnreservedPort; }
-  // Without a key, a reserved port stands for every role.
-  bool is(auth::Role role) const { return key ? key->role == role : hasReservedPort(); }
+  bool is(auth::Role role) const { return hasRole(key, hasReservedPort(), role); }
   bool isPrivileged() const { return is(auth::Role::kAdmin) || is(auth::Role::kServer); }
   bool isRestricted() const { return key && key->isRestricted(); }
   auth::Actor actor() const { return {.host = host, .key = key}; }
