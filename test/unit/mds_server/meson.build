@@ -34,3 +34,7 @@ test('mds_identity',
   executable('test_mds_identity', 'identity_test.cc',
     dependencies: [mds_server_dep, mem_store_dep, catch2], override_options: separate_test_options),
   suite: ['unit', 'memory'], timeout: 120)
+test('mds_releasable_scan',
+  executable('test_releasable_scan', 'releasable_scan_test.cc',
+    dependencies: [mds_server_dep, mem_store_dep, catch2], override_options: separate_test_options),
+  suite: ['unit', 'memory'], timeout: 120)

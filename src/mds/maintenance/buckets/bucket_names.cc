@@ -119,6 +119,13 @@ kj::Promise<int> BucketNames::storeLink(StoreBucketLinkOp op, Reply::Builder rep
 
 kj::Promise<int> BucketNames::scan(std::string bucket, InodeId after, rpc::bucket::ScanList list,
                                    Reply::Builder reply) {
+  if (list == rpc::bucket::ScanList::RELEASABLE) {
+    const auto readPage = releasable.begin(bucket, after, parts_.timer.now());
+    const auto found = co_await parts_.readers.scan(readPage);
+    releasable.end(found);
+    encode(found.origins, list, reply);
+    co_return 0;
+  }
   const auto read = [bucket, after](const View& view) { return scanOrigins(view, bucket, after); };
   const auto page = co_await parts_.readers.scan(read);
   encode(page, list, reply);

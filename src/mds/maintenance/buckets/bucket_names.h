@@ -8,6 +8,7 @@
 #include "mds/coordination/leases/lease_service.h"
 #include "mds/coordination/multi_mdt/promised_inodes.h"
 #include "mds/coordination/sessions/names_in_flight.h"
+#include "mds/maintenance/buckets/releasable_scan.h"
 #include "mds/maintenance/policy/policy_parts.h"
 #include "mds/state/model/command.h"
 
@@ -26,6 +27,8 @@ class BucketNames {
   // because that would give up the recalls before the command is applied.
   kj::Promise<int> serve(SessionId session, InodeId inode, Request::Reader request,
                          Reply::Builder reply);
+
+  ReleasableScan releasable;
 
  private:
   kj::Promise<int> storeLink(StoreBucketLinkOp op, Reply::Builder reply);

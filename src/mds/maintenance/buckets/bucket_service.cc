@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "auth/audit.h"
+#include "mds/base/roles.h"
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/maintenance/buckets/file_checks.h"
 #include "mds/readers/readers.h"
@@ -20,12 +21,6 @@ namespace {
 
 constexpr const char* kBucketCallAction = "Session.bucketCall";
 constexpr unsigned kBucketReplyWords = 64;  // most replies are small
-
-// As Peer::is() decides it for the administrative methods.
-bool isAdministratorsSession(const Session& session) {
-  return session.actor.key ? session.actor.key->role == auth::Role::kAdmin
-                           : session.hasReservedPort;
-}
 
 // Afterwards only a pointer of the wrong kind makes a getter throw.
 bool isIntactRequest(rpc::bucket::Request::Reader request) {
@@ -94,7 +89,8 @@ int BucketService::deny(Exchange& exchange, const Refusal& refusal) {
 kj::Promise<int> BucketService::admit(std::shared_ptr<Exchange> exchange, BucketRight right,
                                       Identity caller) {
   const Session& session = *exchange->session;
-  const bool isAdministrator = isAdministratorsSession(session);
+  const bool isAdministrator =
+      hasRole(session.actor.key, session.hasReservedPort, auth::Role::kAdmin);
   if (right == BucketRight::kAdminister && !isAdministrator) {
     co_return deny(*exchange,
                    {EPERM, session.actor.key ? "this needs an admin key"
@@ -196,7 +192,12 @@ kj::Promise<int> BucketService::change(std::shared_ptr<Exchange> exchange) {
   } else {
     done = names_.serve(session->id, inode, request, reply);
   }
-  co_return co_await done;
+  const int error = co_await done;
+  if (error == 0 && (request.isCommitFill() || request.isCommitExport()))
+    names_.releasable.noteData(inode);
+  if (error == 0 && request.isCommitRelease())
+    names_.releasable.noteRelease(*parts_.store.snapshot(), inode);
+  co_return error;
 }
 
 void BucketService::describe(Reply::Builder reply) const {

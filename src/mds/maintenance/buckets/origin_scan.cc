@@ -43,7 +43,8 @@ OriginPage scanOrigins(const View& view, std::string_view bucket, InodeId after)
     if (!record || record->origin.bucket != bucket) return;
     if (auto file = findBucketFile(view, last)) page.files.push_back(*std::move(file));
   };
-  ScanPage limits({.recordsMax = 1024, .bytesMax = 512 * kKiB, .skipsCorrupt = true});
+  ScanPage limits(
+      {.recordsMax = kOriginsPerPageMax, .bytesMax = kOriginPageBytesMax, .skipsCorrupt = true});
   if (!limits.read(view, originKey(after) + '\0', kOriginsPrefix, visit).empty()) page.next = last;
   return page;
 }

@@ -8,6 +8,8 @@
 
 namespace trainfs::mds {
 
+inline constexpr size_t kOriginsPerPageMax = 1024, kOriginPageBytesMax = 512 * kKiB;
+
 struct OriginPage {
   std::vector<BucketFile> files;  // each has a record
   InodeId next;                   // `after` of the next page; kNoInode: this is the last
