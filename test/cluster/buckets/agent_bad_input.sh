@@ -102,7 +102,11 @@ fails_with "InternalError" "$tfs" bucket refresh "$data"
 [ -e "$data/gone" ] || fail "a failed listing has removed a file"
 s3_clear
 s3_reset
+last=$(list_objects main/ | sed -n '1000s|^main/||p') # of the first page
+s3_list_also "main/$last/below"
 "$tfs" bucket refresh "$data"
+[ -f "$data/$last/below" ] || fail "the failed listing has taken the name $last for a file"
+s3_clear
 [ ! -e "$data/gone" ] || fail "the file of a deleted object stays"
 expect 1001 grep -c . <(find "$data/many" -type f)
 expect 2 s3_count list

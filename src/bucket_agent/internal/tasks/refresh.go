@@ -139,7 +139,7 @@ func (f *refresh) importAll(parent context.Context) error {
 			return nil
 		})
 	}
-	f.sortIntoBatches(pages, func(each batch) {
+	f.sortIntoBatches(pages, func() bool { return listErr == nil }, func(each batch) {
 		select {
 		case batches <- each:
 		case <-ctx.Done():
@@ -150,7 +150,8 @@ func (f *refresh) importAll(parent context.Context) error {
 	return cmp.Or(importErr, listErr, context.Cause(parent))
 }
 
-func (f *refresh) sortIntoBatches(pages <-chan []store.Object, send func(batch)) {
+// It calls `isComplete` after the last page.
+func (f *refresh) sortIntoBatches(pages <-chan []store.Object, isComplete func() bool, send func(batch)) {
 	sorter := newBatcher(f.top.Inode, func(parent uint64, name string) (uint64, error) { return f.cluster.Mkdir(parent, name, f.top) }, send)
 	shadows := keys.Shadows[entry]{Emit: func(each entry, isShadowed bool) {
 		if isShadowed {
@@ -178,7 +179,9 @@ func (f *refresh) sortIntoBatches(pages <-chan []store.Object, send func(batch))
 		}
 		f.task.update(func(p *protocol.Progress) { p.Objects, p.Bytes = p.Objects+count, p.Bytes+sizeBytes })
 	}
-	shadows.Flush()
+	if isComplete() { // Otherwise the keys that are missing could make the last ones directories.
+		shadows.Flush()
+	}
 	sorter.leave(0)
 }
 
