@@ -35,7 +35,7 @@ func (r *Runner) export(ctx context.Context, t *Task) error {
 	if t.File.Sealed {
 		return fail(syscall.EROFS, "a file of a snapshot cannot be exported; clone it into a linked directory")
 	}
-	status, err := protocol.FetchStatus(r.cluster)
+	status, err := r.status.fetch(r.cluster)
 	if err != nil {
 		return err
 	}

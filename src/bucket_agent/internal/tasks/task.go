@@ -26,6 +26,7 @@ type Settings struct {
 type Runner struct {
 	cluster protocol.Cluster
 	space   spaceState
+	status  sharedStatus
 }
 
 func NewRunner(cluster protocol.Cluster) *Runner {
