@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -120,13 +121,22 @@ func decode(text []byte) (top map[string]any, err error) {
 	// The error leaves out the text of the line, which could be a misplaced secret.
 	if syntax, is := errors.AsType[*toml.DecodeError](err); is {
 		line, column := syntax.Position()
-		if strings.Contains(err.Error(), "U+00C2") || strings.Contains(err.Error(), "U+00A0") {
-			return nil, fmt.Errorf("line %d, column %d: unexpected character, such as a no-break space; type the line again", line, column)
-		}
-		return nil, fmt.Errorf("line %d, column %d: %s (in TOML, all but numbers, true and false needs straight quotes)",
-			line, column, strings.TrimPrefix(err.Error(), "toml: "))
+		return nil, fmt.Errorf("line %d, column %d: %s", line, column, withAdvice(strings.TrimPrefix(err.Error(), "toml: ")))
 	}
 	return top, err
+}
+
+func withAdvice(syntaxError string) string {
+	has := func(words string) bool { return strings.Contains(syntaxError, words) }
+	switch {
+	case has("U+00C2") || has("U+00A0"):
+		return "unexpected character, such as a no-break space; type the line again"
+	case has("already"):
+		return syntaxError + "; remove one of the two"
+	case has("UTF-8") || has("carriage return"):
+		return syntaxError + "; save the file as UTF-8 with Unix line ends"
+	}
+	return syntaxError + " (in TOML, true and false are in lower case, and all other values but numbers need straight quotes)"
 }
 
 func Parse(text []byte, directory string) (Config, error) {
@@ -208,12 +218,15 @@ func (s settings) apply(table map[string]any, others settings, advice string) er
 		default:
 			return fmt.Errorf("unknown key '%s'; the keys are %s", key, strings.Join(slices.Sorted(maps.Keys(s)), ", "))
 		}
-		switch table[key].(type) {
-		case string, bool, int64, float64:
+		text := fmt.Sprint(table[key])
+		switch value := table[key].(type) {
+		case string, bool, int64:
+		case float64:
+			text = strconv.FormatFloat(value, 'f', -1, 64) // without an exponent
 		default:
 			return fmt.Errorf("%s: the value must be a string, a number, true or false", key)
 		}
-		if err := s[key](strings.TrimSpace(fmt.Sprint(table[key]))); err != nil {
+		if err := s[key](strings.TrimSpace(text)); err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}

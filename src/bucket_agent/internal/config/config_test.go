@@ -18,13 +18,13 @@ credentials-file = "keys"
 export = "Yes"
 requests = "0x10"
 memory = "1.5 GiB"
-timeout = 90
+timeout = 1.5
 refresh-every = "1d 30min"`), "/etc")
 	if err != nil {
 		t.Fatal(err)
 	}
 	wanted := Bucket{Name: "a", S3Bucket: "b", Prefix: "x y/z/", Endpoint: "https://s3.example.org:9000", PathStyle: true,
-		CredentialsFile: "/etc/keys", Export: true, Requests: 16, MemoryBytes: 1536 << 20, Timeout: 90 * time.Second,
+		CredentialsFile: "/etc/keys", Export: true, Requests: 16, MemoryBytes: 1536 << 20, Timeout: 1500 * time.Millisecond,
 		RefreshEvery: 24*time.Hour + 30*time.Minute}
 	if config.Buckets[0] != wanted || config.FileSystem() != "fs" || config.LowWatermark != 80 ||
 		config.LogLevel != "warning" || config.MetricsListen != ":1" {
@@ -43,12 +43,18 @@ var mistakes = map[string]string{
 	"[bucket.a]\nurl = 'https://b/c'":      "belongs in the key endpoint",
 	"[bucket.a]\nurl = 's3://u:hunter2@b'": "the name after s3://",
 	"[bucket.a]\nurl = 's3://b/*'":         "wildcard",
+	"[bucket.a]\nurl = 's3://b/*.tar'":     "wildcard",
+	"high-watermark = 1.0\n" + least:       "not a percentage",
 	"url = 's3://b'":                       "belongs in a table",
 	"high-watermark = 0.85\n" + least:      "not a percentage",
 	"low-watermark = 85\n" + least:         "must be below",
 	"source = 'm:/fs/dir'\n" + least:       "without a directory",
 	least + "source = 'm:/fs'":             "belongs before the first table",
 	least + "refresh_every = '1h'":         "write refresh-every",
+	least + "url = 's3://c'":               "line 3, column 1: key url is already defined; remove one",
+	least + "export = True":                "lower case",
+	least + "# caf\xe9":                    "save the file as UTF-8",
+	least + "memory = 1e6":                 `"1000000" is out of range`,
 	least + "requests = 0":                 "out of range",
 	least + "memory = 512":                 "out of range",
 	least + "timeout = '1 fortnight'":      "not a duration",

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -82,7 +83,7 @@ func parseSize(text string) (int64, error) {
 // A plain number is in seconds.
 func parseDuration(text string) (time.Duration, error) {
 	rest := strings.ToLower(text)
-	if strings.Trim(rest, "0123456789") == "" {
+	if strings.Trim(rest, "0123456789.") == "" {
 		rest += "s"
 	}
 	var total float64
@@ -105,11 +106,11 @@ func parseInterval(text string) (time.Duration, error) {
 	return within(parseDuration, time.Second, 365*24*time.Hour, "1s to 365d, or off")(text)
 }
 
-// It refuses 0.85, which is more likely to mean 85% than less than 1%.
+// It refuses 0.85 and 1.0, which are more likely to mean 85% and 100%.
 func parsePercent(text string) (float64, error) {
 	number, hasSign := strings.CutSuffix(text, "%")
 	value, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if err != nil || !(value >= 0 && value <= 100) || value > 0 && value < 1 && !hasSign {
+	if err != nil || !(value >= 0 && value <= 100) || value > 0 && value <= 1 && !hasSign {
 		return 0, fmt.Errorf("%q is not a percentage such as 85 or \"85%%\"", text)
 	}
 	return value, nil
@@ -183,7 +184,7 @@ func parseURL(text string) (bucket, prefix string, err error) {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
 	}
-	if strings.HasPrefix(prefix, "/") || strings.HasSuffix(prefix, "*/") || len(prefix) >= 1024 {
+	if strings.HasPrefix(prefix, "/") || strings.Contains(path.Base(prefix), "*") || len(prefix) >= 1024 {
 		return "", "", errors.New("the prefix must be a folder such as data/2026, without a leading slash or a wildcard")
 	}
 	return bucket, prefix, nil
