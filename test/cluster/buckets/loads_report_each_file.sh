@@ -7,8 +7,6 @@
 in_own_network "$0"
 # shellcheck source=test/lib/buckets/commands.sh
 . "$ROOT/test/lib/buckets/commands.sh"
-# shellcheck source=test/lib/harness/as_user.sh
-. "$ROOT/test/lib/harness/as_user.sh"
 start_bucket_server
 start_cluster 1
 data=$mnt/data
@@ -72,6 +70,9 @@ says 16 "open for writing" bucket export "$few/new"
 exec {writer}>&-
 
 # ---- users ----
+# This comes last, because it replaces the function that "says" calls with a stricter one.
+# shellcheck source=test/lib/harness/as_user.sh
+. "$ROOT/test/lib/harness/as_user.sh"
 expect "loaded 1 file (100 B)" user_tfs bucket load "$few/f000003"
 refused 1 "admin key\|only root\|access denied" user_tfs bucket status "$mnt"
 ! user_tfs bucket release "$few/f000003" || fail "a user has released the file of another user"

@@ -2,12 +2,7 @@
 # shellcheck shell=bash disable=SC2154
 
 # says STATUS PATTERN ARGUMENT...: tfs exits with that status, and a line of its output matches.
-says() {
-  local status=0 said
-  said=$("$tfs" "${@:3}" 2>&1) || status=$?
-  [ $status = "$1" ] && grep -q -- "$2" <<<"$said" && return
-  fail "tfs ${*:3}: expected status $1 and '$2', got status $status and: $said"
-}
+says() { refused "$1" "$2" "$tfs" "${@:3}"; }
 
 # fields "KEY..." ARGUMENT...: those values of the object that tfs prints with --json. A key can be a path, as in buckets.0.link.
 fields() {
