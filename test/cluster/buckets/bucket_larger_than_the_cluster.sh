@@ -1,5 +1,5 @@
-# Two mounts each make a shuffled pass over twice as much data as fits into three copies. They read the right bytes, and
-# the files that are only in the cluster stay.
+# Two mounts each make a shuffled pass over twice as much data as fits into three copies. They read the right bytes, each
+# file is downloaded about once in a pass, and the files that are only in the cluster stay.
 # Full only: it waits for the OSTs' reports of their space, and for files to become cold.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -30,14 +30,18 @@ echo more | tee -a changed >>"$data/changed"
 head -c 2M /dev/urandom | tee own >"$data/own"
 sync "$data"/{changed,own}
 
-# At most half of the data is still there when a pass begins.
+# An agent learns that the OSTs are full from a failed write, which wastes its downloads in flight: at most one for each reader.
+# The first pass needs all files. At most half of them are still there when the second begins.
+readers=4 agents=2 least=32
+most=$((32 + readers * agents))
 for top in "$mnt" "$WORK/other"; do
   s3_reset
-  printf '%s\n' {10..41} | shuf --random-source=<(yes "$seed $top") | xargs -P 4 -I{} cmp shards/{} "$top/data/shards/{}"
+  printf '%s\n' {10..41} | shuf --random-source=<(yes "$seed $top") | xargs -P $readers -I{} cmp shards/{} "$top/data/shards/{}"
   downloads=$(s3_count get) released=$(released_files "$data")
   echo "$top: $downloads downloads and $released released files after $SECONDS s"
-  ((downloads >= 16 && downloads <= 64)) || fail "a pass over 32 files has made $downloads downloads"
+  ((downloads >= least && downloads <= most)) || fail "a pass over 32 files has made $downloads downloads: $(s3_keys get)"
   ((released >= 16)) || fail "only $released files are released"
+  least=16
 done
 cmp changed "$WORK/other/data/changed"
 cmp own "$WORK/other/data/own"

@@ -1,4 +1,5 @@
 # tfs bucket load refuses a tree that exceeds the free space, and with --force does not claim that it is loaded.
+# With --force, a tree that fits replaces files that were loaded moments ago.
 # Full only: it fills an OST.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -20,4 +21,7 @@ says 28 "160.0 MiB needed.*nothing was loaded" bucket load "$mnt/data"
 says 28 "160.0 MiB needed.*nothing was loaded" bucket unlink --load "$mnt/data"
 expect 0 s3_count get
 expect "10 True" fields "files complete" bucket load "$mnt/data/d000/f00000"?
-! "$tfs" bucket load --force "$mnt/data" || fail "160 MiB were loaded into 128 MiB"
+says 28 "it does not fit: the agents have released" bucket load --force "$mnt/data"
+fill_bucket next/ 12 $((4 << 20))
+"$tfs" bucket refresh -q "$mnt/data"
+expect "12 True" fields "files complete" bucket load --force "$mnt/data/next"

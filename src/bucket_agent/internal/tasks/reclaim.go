@@ -19,8 +19,8 @@ import (
 const (
 	candidatesMax    = 100_000 // of one scan, which holds at most twice as many
 	parallelReleases = 32
-	// Files that were restored or read more recently stay. The second applies for a blocked reader.
-	spareFor, spareAtLeastFor = 30 * time.Second, 2 * time.Second
+	// Files that were restored or read more recently stay. The second applies when a restore lacks space.
+	spareFor, spareAtLeastFor = 30 * time.Second, 5 * time.Second
 	// The OSTs delete objects and report their space in the background. That is over when nothing has changed for this long.
 	settleQuiet, settleMax = 5 * time.Second, time.Minute
 	// For the check of another bucket's object, on behalf of a restore.
@@ -29,8 +29,9 @@ const (
 
 type spaceState struct {
 	measured   atomic.Pointer[protocol.Space]
-	reclaiming *limit.Limit // one bucket at a time, so that two do not both free the same excess
-	turns      sync.Map     // a *turn for each bucket
+	fullAt     atomic.Pointer[time.Time] // when a restore last lacked space
+	reclaiming *limit.Limit              // one bucket at a time, so that two do not both free the same excess
+	turns      sync.Map                  // a *turn for each bucket
 }
 
 // turn orders the restores of a bucket that lack space.
@@ -44,6 +45,11 @@ func (s *spaceState) last() protocol.Space {
 		return *space
 	}
 	return protocol.Space{TotalBytes: math.MaxInt64 / 2, AvailableBytes: math.MaxInt64 / 2}
+}
+
+func (s *spaceState) wasFullLately() bool {
+	at := s.fullAt.Load()
+	return at != nil && time.Since(*at) < claimFor
 }
 
 func (s *spaceState) turnOf(bucket string) *turn {
@@ -91,19 +97,16 @@ func (r *Runner) reclaim(ctx context.Context, t *Task, bucket *store.Bucket) err
 
 // makeSpace releases files of all buckets for a restore that has met ENOSPC. It does so also below
 // the watermarks, because only the file's pool may be full. It does not wait for a task `reclaim`,
-// whose bucket may hang.
-func (r *Runner) makeSpace(ctx context.Context, t *Task) (hasReleased bool, err error) {
-	round := releaseRound{Runner: r, task: t, spare: spareFor, atLeastBytes: t.File.SizeBytes}
-	if t.Urgency == protocol.Reader {
-		round.spare = spareAtLeastFor
-	}
+// whose bucket may hang. With `hasSpared`, further files can be released in a few seconds.
+func (r *Runner) makeSpace(ctx context.Context, t *Task) (hasReleased, hasSpared bool, err error) {
+	round := releaseRound{Runner: r, task: t, spare: spareAtLeastFor, atLeastBytes: t.File.SizeBytes}
 	for _, bucket := range t.Settings.Buckets {
 		if bucket.Problem() == "" || bucket.Name == t.Bucket {
 			round.buckets = append(round.buckets, bucket)
 		}
 	}
 	err = round.run(ctx)
-	return round.files > 0, err
+	return round.files > 0, round.hasSpared, err
 }
 
 type releaseRound struct {
@@ -112,6 +115,7 @@ type releaseRound struct {
 	buckets      []*store.Bucket
 	spare        time.Duration
 	atLeastBytes int64 // of files, before their copies
+	hasSpared    bool
 
 	mutex        sync.Mutex
 	files, bytes int64
@@ -156,6 +160,8 @@ func (r *releaseRound) coldest(ctx context.Context) ([]protocol.File, error) {
 				// A time far in the future was set by a user, and must not pin the file.
 				if now.Sub(time.Unix(file.UsedSeconds, 0)).Abs() >= r.spare {
 					found = append(found, file)
+				} else {
+					r.hasSpared = true
 				}
 			}
 			if len(found) >= 2*candidatesMax {

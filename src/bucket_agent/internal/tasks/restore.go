@@ -1,6 +1,8 @@
 package tasks
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -12,11 +14,13 @@ import (
 	"trainfs/bucket_agent/internal/store"
 )
 
-// A restore that lacks space fails after this many rounds of makeSpace, or after that many that release nothing.
+// A restore that lacks space fails after this many rounds of makeSpace, or after that many that find no file to release.
 const (
-	spaceRoundsMax      = 12
+	spaceRoundsMax      = 20
 	idleSpaceRoundsMax  = 3
 	pauseAfterIdleRound = 2 * time.Second
+	// For this long after an ENOSPC, restores claim their space before they download.
+	claimFor = 5 * time.Minute
 )
 
 // restore succeeds also if the file no longer needs it. A client that still lacks the data asks again.
@@ -61,12 +65,15 @@ func (r *Runner) fillWithLittleSpace(ctx context.Context, t *Task, bucket *store
 		if isHopeless || t.File.SizeBytes > space.TotalBytes {
 			return noSpace(t)
 		}
-		hasReleased, err := r.makeSpace(ctx, t)
+		r.space.fullAt.Store(new(time.Now()))
+		hasReleased, hasSpared, err := r.makeSpace(ctx, t)
 		if err != nil {
 			return err
 		}
 		if !hasReleased {
-			idleRounds++
+			if !hasSpared {
+				idleRounds++
+			}
 			if !store.Pause(ctx, pauseAfterIdleRound) {
 				return context.Cause(ctx)
 			}
@@ -97,6 +104,20 @@ func (r *Runner) beginFill(file protocol.File) (unnamedFile, error) {
 	return unnamedFile{opened, reply.Fill}, err
 }
 
+var filler = sync.OnceValue(func() []byte { return bytes.Repeat([]byte{0xff}, 2<<20) })
+
+// claim writes the whole file, because fallocate reserves nothing, and a full OST still accepts overwrites.
+func (f unnamedFile) claim(ctx context.Context, sizeBytes int64) error {
+	for offset := int64(0); offset < sizeBytes; {
+		count, err := f.WriteAt(filler()[:min(int64(len(filler())), sizeBytes-offset)], offset)
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+		offset += int64(count)
+	}
+	return f.Sync()
+}
+
 // fill creates the unnamed file while the first requests are in flight. While the bucket has a
 // problem it waits for data first, so that retries cost the MDS nothing.
 func (r *Runner) fill(ctx context.Context, t *Task, bucket *store.Bucket) error {
@@ -114,14 +135,25 @@ func (r *Runner) fill(ctx context.Context, t *Task, bucket *store.Bucket) error 
 			target.Close()
 		}
 	}()
-	err := bucket.Download(ctx, t.Rank, objectOf(t.File.Origin), func(data []byte, offset int64) error {
+	write := func(data []byte, offset int64) error {
 		if open(); targetErr != nil {
 			return targetErr
 		}
 		count, err := target.WriteAt(data, offset)
 		t.addBytes(int64(count))
 		return err
-	})
+	}
+	var err error
+	// The OSTs report their space late, so only a write shows whether a download would be in vain.
+	if r.space.wasFullLately() && bucket.Problem() == "" {
+		open()
+		if err = targetErr; err == nil {
+			err = target.claim(ctx, t.File.SizeBytes)
+		}
+	}
+	if err == nil {
+		err = bucket.Download(ctx, t.Rank, objectOf(t.File.Origin), write)
+	}
 	if err == nil {
 		open()
 		err = targetErr
@@ -133,6 +165,8 @@ func (r *Runner) fill(ctx context.Context, t *Task, bucket *store.Bucket) error 
 		_, err = r.cluster.Call(t.File.Inode, protocol.Request{CommitFill: &protocol.CommitFill{Fill: target.inode, Origin: t.File.Origin}})
 	}
 	switch {
+	case errors.Is(err, syscall.ENOSPC):
+		r.space.fullAt.Store(new(time.Now()))
 	case errors.Is(err, syscall.ESTALE):
 		logs.Debug("%s: the restore is no longer needed", bucket.Describe(t.File.Origin.Key))
 		return nil
