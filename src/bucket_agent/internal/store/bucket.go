@@ -106,7 +106,7 @@ func httpClient(settings config.Bucket) *awshttp.BuildableClient {
 		})
 }
 
-// Problem says why the last request failed, unless the reason concerned only its object.
+// Problem says why the last request failed, unless the reason concerned only its object, or the right to write.
 func (b *Bucket) Problem() string {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
@@ -135,6 +135,7 @@ func (b *Bucket) Describe(key string) string {
 type request struct {
 	bucket      *Bucket
 	key         string
+	isWrite     bool
 	ctx, parent context.Context
 	timer       *time.Timer
 	release     func()
@@ -152,7 +153,8 @@ func (b *Bucket) begin(parent context.Context, rank limit.Rank, kind, key string
 	inFlight.Inc()
 	ctx, cancel := context.WithCancelCause(parent)
 	timer := time.AfterFunc(b.Timeout, func() { cancel(errStalled) })
-	return &request{b, key, ctx, parent, timer, func() { timer.Stop(); cancel(nil); inFlight.Dec(); release() }}, nil
+	isWrite := kind == "put" || kind == "other" && key != "" // The latter belong to multipart uploads.
+	return &request{b, key, isWrite, ctx, parent, timer, func() { timer.Stop(); cancel(nil); inFlight.Dec(); release() }}, nil
 }
 
 // end returns nil, an *Error, or the reason why the caller's context has ended.
@@ -171,6 +173,9 @@ func (r *request) end(err error) error {
 	}
 	failure := b.classify(r.key, err)
 	metrics.Failures.WithLabelValues(b.Name, string(failure.Reason)).Inc()
+	if failure.Reason == Denied && r.isWrite { // Read-only credentials still serve all reads.
+		return &Error{Denied, failure.Message + "; an export needs the right to write, s3:PutObject"}
+	}
 	switch failure.Reason {
 	case Denied, Unavailable, Misconfigured:
 		b.setProblem(failure.Message)

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -11,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"trainfs/bucket_agent/internal/keys"
 	"trainfs/bucket_agent/internal/limit"
 )
 
@@ -27,12 +29,15 @@ type Versioning struct {
 }
 
 // Ping checks the endpoint, the credentials and the bucket with one small listing.
-func (b *Bucket) Ping(ctx context.Context, rank limit.Rank) error {
-	_, err := (&Listing{bucket: b, rank: rank}).objectsPage(ctx, 1)
+// The prefix's own folder marker and the agent's marker do not count as objects.
+func (b *Bucket) Ping(ctx context.Context, rank limit.Rank) (isEmpty bool, err error) {
+	listing := &Listing{bucket: b, rank: rank}
+	objects, err := listing.objectsPage(ctx, 3)
 	if Is(err, Missing) {
-		return b.failure(Misconfigured, "", "%s has no such bucket, or is not an S3 server; check url and endpoint", b.Server())
+		return false, b.failure(Misconfigured, "", "%s has no such bucket, or is not an S3 server; check url and endpoint", b.Server())
 	}
-	return err
+	isData := func(object Object) bool { return object.Key != "" && object.Key != keys.Marker }
+	return listing.IsComplete && !slices.ContainsFunc(objects, isData), err
 }
 
 // tolerate turns the refusal of an optional request into an error that is no problem of the bucket.

@@ -32,6 +32,11 @@ func (f *refresh) importBatch(ctx context.Context, b batch) error {
 	if err == nil {
 		err = f.importEntries(ctx, directory, b.entries)
 	}
+	if errors.Is(err, syscall.EDQUOT) {
+		return fail(syscall.EDQUOT, "the files of bucket %s exceed a trainfs quota of user %d, group %d or the linked directory's project; "+
+			"they get the owners of that directory, and count in full even while they are released; see tfs quota, and raise the limit",
+			f.bucket.Name, f.top.UID, f.top.GID)
+	}
 	if !errors.Is(err, syscall.ENOTDIR) && !isLocal(err) {
 		return described(f.bucket, b.key, err)
 	}
@@ -120,6 +125,9 @@ func (f *refresh) lookAgain(ctx context.Context, directory uint64, each *pending
 // importAt returns the entries that need another round.
 func (f *refresh) importAt(directory uint64, mdt int, entries []*pending) (again []*pending, err error) {
 	request := protocol.ImportFiles{UID: f.top.UID, GID: f.top.GID, Mode: f.top.Mode & 0o666}
+	if f.top.Mode&syscall.S_ISVTX != 0 { // Such a directory lets others add files, but not change its owner's.
+		request.Mode &^= 0o022
+	}
 	if mdt >= 0 {
 		request.MDT = new(uint16(mdt))
 	}

@@ -54,7 +54,7 @@ func checkSource(bucket *store.Bucket, link protocol.Link) error {
 	if link.Source == "" || link.Source == bucket.URL() {
 		return nil
 	}
-	return fail(syscall.EINVAL, "bucket %s was linked as %s, but this agent has %s for it; correct its url, or run tfs bucket link again",
+	return fail(syscall.EINVAL, "bucket %s was linked as %s, but this agent has %s for it; correct its url or, if the objects have moved there, run tfs bucket link again",
 		bucket.Name, link.Source, bucket.URL())
 }
 

@@ -118,7 +118,7 @@ func (r *Runner) Run(ctx context.Context, t *Task) error {
 	case protocol.Release:
 		return r.release(ctx, t.Rank, bucket, t.File)
 	case protocol.Probe:
-		return probe(ctx, t, bucket)
+		return r.probe(ctx, t, bucket)
 	case protocol.Refresh:
 		return r.refresh(ctx, t, bucket)
 	case protocol.Reclaim:
