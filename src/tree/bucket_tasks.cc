@@ -23,6 +23,8 @@ constexpr std::chrono::milliseconds kBucketTaskWait{200}, kBucketRetryPause{50};
 constexpr std::chrono::seconds kBucketBusyTimeout{1};
 constexpr std::chrono::seconds kBucketWarningInterval{30};
 constexpr std::chrono::seconds kAgentRestartTimeout{30};
+// Only an agent knows whether it may export a file. This is for all files together.
+constexpr std::chrono::seconds kExportRefusalTimeout{5};
 
 BucketReply submitBucketTask(const BucketChannel& channel, TaskKind kind, uint64_t task,
                              std::chrono::milliseconds wait) {
@@ -198,7 +200,10 @@ bool BucketTasks::advance(Task& task) {
       const uint64_t bytes = std::min(reply.get().getProgress().getBytes(), task.outcome.sizeBytes);
       partialBytes_ += bytes - std::exchange(task.doneBytes, bytes);
       noteWaiting(reply.get().getMessage().cStr());
-      return !options_.waits;
+      const bool mayBeRefused = options_.kind == TaskKind::EXPORT &&
+                                reply.get().getProgress().getBytes() == 0 &&
+                                Clock::now() < startedAt_ + kExportRefusalTimeout;
+      return !options_.waits && !mayBeRefused;
     }
     case EAGAIN:
       if (task.id != 0) break;  // the outcome of a task

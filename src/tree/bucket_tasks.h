@@ -48,7 +48,7 @@ class BucketTasks {
     std::function<void(const Outcome&)> ended;
     Warn warn;                        // why tasks have to wait
     std::function<void()> idle = {};  // a few times a second, to show progress
-    bool waits = true;                // false: a task counts as ended once it is queued
+    bool waits = true;                // false: a task ends once it is queued (export: started)
   };
 
   explicit BucketTasks(Options options);
@@ -75,6 +75,7 @@ class BucketTasks {
 
   const Options options_;
   const size_t tasksMax_;
+  const Clock::time_point startedAt_ = Clock::now();
   size_t unfinished_ = 0;
   std::string shownReason_;
   Clock::time_point nextWarning_, nextIdle_;

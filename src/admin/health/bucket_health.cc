@@ -62,8 +62,9 @@ class BucketDiagnosis {
       add(Severity::kNotice, "bucket_task_failed",
           fmt::format("failed tasks: {}; the last at {}: {}", bucket.failures,
                       utcText(bucket.lastFailureSeconds), bucket.lastFailure),
-          "a read whose restore fails gets an error",
-          "read the agent's log; if objects were replaced or deleted, run: " + command("refresh"));
+          "the commands or reads that needed those tasks have failed",
+          // The agent's message has the advice that fits its cause.
+          "correct that cause, and repeat them; the agents' logs name each failed task");
   }
 
   void checkLink(const LinkedBucket& link) {

@@ -126,7 +126,7 @@ declines "/nonexistent\|metadata server" recover restore --policy /nonexistent m
 says "no bucket is linked" bucket status "$fs"
 declines "no agent has the bucket" bucket link "$fs/data" corpus
 declines "is not linked" bucket refresh corpus "$fs"
-says "is not linked" bucket unlink corpus "$fs"
+declines "is not linked" bucket unlink corpus "$fs"
 
 # ---- changelogs, of both MDTs ----
 for mdt in "$fs" "$fs-MDT0001"; do expect cl1 admin changelog_register -n "$mdt"; done

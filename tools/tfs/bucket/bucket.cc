@@ -33,8 +33,8 @@ std::string checkBucketCommand(const BucketVerb& verb, const BucketWords& words,
       return "--" + option + " is not for " + std::string(verb.name);
   if (parsed.has("load") && parsed.has("drop")) return "--load and --drop exclude each other";
   if (parsed.has("scan") && parsed.has("dirty")) return "--scan and --dirty exclude each other";
-  if (verb.name == "unlink" && parsed.has("force") && !parsed.has("load"))
-    return "--force needs --load; to remove the released files, use --drop";
+  if (verb.name == "unlink" && parsed.has("force") && !parsed.has("load") && !parsed.has("drop"))
+    return "--force needs --load or --drop";
   if (words.size() < verb.wordsMin || words.size() > verb.wordsMax ||
       std::ranges::any_of(words, &std::string::empty))
     return std::string("expected ") + verb.expected;
@@ -88,7 +88,7 @@ int runBucket(int argc, char** argv) {
 constexpr const char* kBucketHelp = R"(Usage: tfs bucket link [--merge] DIR NAME
        tfs bucket refresh DIR | NAME [PATH|SOURCE]
        tfs bucket status [--scan | --dirty] [NAME] [PATH|SOURCE]
-       tfs bucket unlink [--load | --drop] DIR | NAME [PATH|SOURCE]
+       tfs bucket unlink [--load | --drop] [--force] DIR | NAME [PATH|SOURCE]
        tfs bucket load [--force] PATH...
        tfs bucket release PATH...
        tfs bucket export PATH...
@@ -111,8 +111,9 @@ SOURCE is HOST[,HOST...]:/FSNAME. After an interruption, run a command again to 
       --scan             status: also count the files on all MDTs, which can take long
       --dirty            status: only list the files with changes that are not in the bucket
       --load             unlink: first download all released files, also those in snapshots
-      --drop             unlink: remove the released files outside snapshots
-  -f, --force            load, unlink --load: start even if the data exceeds the free space
+      --drop             unlink: remove the released files in DIR, but not those in snapshots
+  -f, --force            load, unlink --load: start even if the data exceeds the free space;
+                         unlink --drop: also remove released files outside DIR
   -v, --verbose          load, release, export: print the path of each file that is done
   -q, --quiet            print neither the progress nor the result
       --json             print JSON

@@ -67,6 +67,11 @@ BucketChoice chooseBucket(const BucketWords& words) {
   return {onlyMountedFileSystem(), word};
 }
 
+Failure unknownBucket(const std::string& name) {
+  return {ENOENT, "the bucket '" + name +
+                      "' is not linked, and no agent has it; 'tfs bucket status' shows the names"};
+}
+
 BucketAdmin::BucketAdmin(const Mount& fileSystem) : fileSystem_(fileSystem), volume_(fileSystem) {}
 
 BucketReply BucketAdmin::send(InodeId inode, const FillBucketRequest& fill) {

@@ -11,6 +11,7 @@
 #include "admin/services/bucket_client.h"
 #include "tfs/bucket/bucket_commands.h"
 #include "tfs/volume/volume.h"
+#include "tree/failure.h"
 
 namespace trainfs::tfs {
 
@@ -24,6 +25,9 @@ struct BucketChoice {
 BucketChoice chooseBucket(const BucketWords& words);
 // Of a path on a mount, or of HOST:/FSNAME[/PATH].
 Mount fileSystemOfPath(const std::string& path);
+
+// For a name that no link, agent or file has.
+Failure unknownBucket(const std::string& name);
 
 // See Totals in buckets.capnp.
 struct BucketTotals {

@@ -15,7 +15,7 @@ struct BucketOptions {
   bool merges = false;                     // link
   bool scans = false, listsDirty = false;  // status
   bool loads = false, drops = false;       // unlink
-  bool forces = false;                     // load, and unlink --load
+  bool forces = false;                     // load and unlink
 };
 
 using BucketWords = std::vector<std::string>;

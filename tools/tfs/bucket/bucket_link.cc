@@ -15,6 +15,7 @@
 #include "tfs/access/unmounted.h"
 #include "tfs/bucket/bucket_admin.h"
 #include "tfs/cli/command.h"
+#include "tfs/move/migration_report.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/protocol/changes.h"
 #include "tree/failure.h"
@@ -25,6 +26,10 @@ namespace {
 constexpr std::chrono::milliseconds kLinkTaskWait{250};
 constexpr std::chrono::seconds kBucketProbeTimeout{60};
 constexpr int kEarlierLinkDepthMax = 32;
+
+std::string countedBucketObjects(uint64_t count) {
+  return std::to_string(count) + (count == 1 ? " object" : " objects");
+}
 
 void printTaskNotes(rpc::bucket::Progress::Reader progress) {
   for (const auto note : progress.getNotes()) warning(kBucketCommand, note.cStr());
@@ -64,8 +69,9 @@ BucketReply runLinkTask(BucketAdmin& admin, rpc::bucket::TaskKind kind, const st
       throw Failure(ETIMEDOUT,
                     "the bucket '" + name + "' does not respond; see 'tfs bucket status'");
     if (!isProbe && !options.quiet)
-      showProgress(fmt::format("{} objects listed ({}), {} files created", progress.getObjects(),
-                               formatBytes(progress.getBytes()), progress.getCreated()));
+      showProgress(
+          fmt::format("{} listed ({}), {} created", countedBucketObjects(progress.getObjects()),
+                      formatBytes(progress.getBytes()), countedFiles(progress.getCreated())));
   }
 }
 
@@ -90,9 +96,9 @@ int refreshLink(BucketAdmin& admin, const LinkedBucket& link, const BucketOption
                    {"skipped", done.getSkipped()},
                    {"notes", notes}});
   } else if (!options.quiet) {
-    fmt::print("{} shows {}: {} objects ({}); {} files created, {} replaced, {} removed",
-               printable(directory), printable(link.source), done.getObjects(),
-               formatBytes(done.getBytes()), done.getCreated(), done.getReplaced(),
+    fmt::print("{} shows {}: {} ({}); {} created, {} replaced, {} removed", printable(directory),
+               printable(link.source), countedBucketObjects(done.getObjects()),
+               formatBytes(done.getBytes()), countedFiles(done.getCreated()), done.getReplaced(),
                done.getRemoved());
     if (done.getConflicts() != 0) fmt::print("; conflicts: {}", done.getConflicts());
     if (done.getSkipped() != 0) fmt::print("; skipped keys: {}", done.getSkipped());
@@ -163,7 +169,11 @@ class LinkPlace {
       }
     }
     if (inode_ != kNoInode)
-      throw Failure(ENOTEMPTY, path_ + " is not empty; choose a new directory, or add --merge");
+      throw Failure(
+          ENOTEMPTY,
+          path_ +
+              " is not empty; choose a new directory, or add --merge to keep its files; each one "
+              "with the name of an object is then a conflict, even if it has the same data");
   }
 
   // On a mount the directory belongs to the caller.

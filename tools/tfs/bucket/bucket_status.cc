@@ -14,6 +14,7 @@
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/bucket/bucket_admin.h"
+#include "tfs/move/migration_report.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -53,9 +54,9 @@ void printBucketReport(const BucketReport& report) {
   printBucketRow("tasks", fmt::format("{} queued, {} running, {} failed", activity.queued,
                                       activity.running, activity.failures));
   if (activity.blockedFiles != 0)
-    printBucketRow("waiting",
-                   fmt::format("applications wait for {} files, for up to {}",
-                               activity.blockedFiles, formatDuration(activity.longestWaitSeconds)));
+    printBucketRow("waiting", fmt::format("applications wait for {}, for up to {}",
+                                          countedFiles(activity.blockedFiles),
+                                          formatDuration(activity.longestWaitSeconds)));
   if (!report.totals) return;
   const BucketTotals& totals = *report.totals;
   printBucketRow("files", fmt::format("{} ({})", totals.files, formatBytes(totals.bytes)));
@@ -130,8 +131,10 @@ int showBuckets(const BucketWords& words, const BucketOptions& options) {
   BucketSurvey survey = admin.survey(true);
   if (const std::string name = admin.nameOf(choice, survey); !name.empty()) {
     // Files can have origins in a bucket that has neither a link nor an agent.
-    if (!survey.buckets.contains(name) && !options.scans && !options.listsDirty)
-      throw Failure(ENOENT, "the bucket '" + name + "' is not linked, and no agent has it");
+    if (!survey.buckets.contains(name) &&
+        ((!options.scans && !options.listsDirty) ||
+         admin.scan(name, rpc::bucket::ScanList::NONE).files == 0))
+      throw unknownBucket(name);
     survey.buckets = {{name, survey.buckets[name]}};
   }
   if (options.listsDirty) {

@@ -2,6 +2,7 @@
 // erased, and until that has ended, an agent can release or import further files.
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/cluster.h"
@@ -20,14 +21,19 @@ namespace {
 
 constexpr int kForgetRoundsMax = 8;
 constexpr size_t kDropThreads = 64;
+constexpr uint64_t kOutsideNamesShownMax = 100;
 
 class Unlinker {
  public:
   Unlinker(BucketAdmin& admin, std::string name, const BucketOptions& options)
       : admin_(admin), name_(std::move(name)), options_(options) {}
 
-  int run(bool isLinked) {
+  int run(const BucketSurvey& survey) {
+    const LinkedBucket* link = survey.linkOf(name_);
+    const bool isLinked = link != nullptr;
     const BucketTotals before = admin_.scan(name_, rpc::bucket::ScanList::NONE);
+    if (!survey.buckets.contains(name_) && before.files == 0) throw unknownBucket(name_);
+    if (isLinked && options_.drops) directory_ = admin_.pathOf(link->directory).value_or("");
     if (before.releasedFiles != 0) {
       admit(before);
       admin_.scan(name_, rpc::bucket::ScanList::RELEASED, [this](auto files) { handle(files); });
@@ -36,8 +42,11 @@ class Unlinker {
     admin_.require(kRootInode, [&](auto request) { request.setUnlink(name_); });
     forgetOrigins();
     if (before.dirtyFiles != 0)
-      warning(kBucketCommand, fmt::format("changes that were not exported stay only here: {}",
+      warning(kBucketCommand, fmt::format("changes that were not exported stay only here: {} from "
+                                          "the bucket, and any new or renamed files",
                                           countedFiles(before.dirtyFiles)));
+    else if (isLinked && !options_.quiet)
+      warning(kBucketCommand, "any new or renamed files that were not exported stay only here");
     if (inSnapshots_ != 0)
       warning(kBucketCommand, fmt::format("released files in snapshots: {}; they stay readable "
                                           "only while an agent has the bucket '{}'",
@@ -53,8 +62,44 @@ class Unlinker {
                                      what, shellWord(name_)));
   }
 
+  // Of a file's names, the first that is not in the linked directory. ENOENT: it has no name.
+  Result<std::optional<std::string>> nameOutside(InodeId inode) {
+    const auto names = admin_.volume().names(inode);
+    if (names.errnoOrZero() == ESTALE || (names && names->empty())) return Errno(ENOENT);
+    if (!names) return names.error();
+    const auto outside = std::ranges::find_if(*names, [this](const NameOf& name) {
+      return directory_.empty() || !isBelow(name.path, directory_);
+    });
+    if (outside == names->end()) return std::optional<std::string>();
+    return std::optional(admin_.shownPathOf(inode, outside->path));
+  }
+
+  // Clones, restored backups and moved files refer to the bucket too.
+  void admitDrop() {
+    uint64_t count = 0;
+    admin_.scan(name_, rpc::bucket::ScanList::RELEASED, [&](BucketAdmin::Files files) {
+      std::vector<InodeId> inodes;
+      for (const auto file : files)
+        if (!file.getSealed()) inodes.push_back({file.getInode()});
+      const auto find = [this](InodeId inode) {
+        const auto name = nameOutside(inode);  // remove() reports an error
+        return name ? name->value_or("") : std::string();
+      };
+      for (const std::string& path : mapInParallel(inodes, find, kDropThreads))
+        if (!path.empty() && ++count <= kOutsideNamesShownMax)
+          warning(kBucketCommand, "released, and outside the linked directory: " + path);
+    });
+    if (count != 0 && !options_.forces)
+      throw Failure(
+          EBUSY,
+          fmt::format(
+              "--drop would also remove {} outside the linked directory, so nothing was changed; "
+              "keep such files with 'tfs bucket load', or add --force to remove them",
+              countedFiles(count)));
+  }
+
   void admit(const BucketTotals& totals) {
-    if (options_.drops) return;
+    if (options_.drops) return admitDrop();
     if (!options_.loads)
       refuse(fmt::format("the data of {} ({}), {} of them in snapshots, is only in the bucket",
                          countedFiles(totals.releasedFiles), formatBytes(totals.releasedBytes),
@@ -123,7 +168,10 @@ class Unlinker {
   // ENOENT: it has no name, and exists only while a program keeps it open.
   Failure remove(rpc::bucket::File::Reader file) {
     const InodeId inode{file.getInode()};
-    if (!admin_.pathOf(inode)) return {ENOENT, ""};
+    const auto outside = nameOutside(inode);
+    if (!outside) return {outside.errnoOrZero(), std::strerror(outside.errnoOrZero())};
+    if (outside->has_value() && !options_.forces)
+      return {EBUSY, "it has a name outside the linked directory; load it, or add --force"};
     const BucketReply reply = admin_.send(inode, [&](rpc::bucket::Request::Builder request) {
       auto remove = request.initRemove();
       remove.setOrigin(file.getOrigin());
@@ -182,6 +230,7 @@ class Unlinker {
   BucketAdmin& admin_;
   const std::string name_;
   const BucketOptions& options_;
+  std::string directory_;  // with --drop: the linked one, from the root; empty: there is none
   Failures failures_{kBucketCommand};
   uint64_t found_ = 0, inSnapshots_ = 0;  // in this round
   uint64_t dropped_ = 0;
@@ -195,7 +244,7 @@ int unlinkBucket(const BucketWords& words, const BucketOptions& options) {
   BucketAdmin admin(choice.fileSystem);
   const BucketSurvey survey = admin.survey();
   const std::string name = admin.requireName(choice, survey);
-  return Unlinker(admin, name, options).run(survey.linkOf(name) != nullptr);
+  return Unlinker(admin, name, options).run(survey);
 }
 
 }  // namespace trainfs::tfs

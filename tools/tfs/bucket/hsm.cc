@@ -23,7 +23,9 @@ constexpr size_t kHsmListBytesMax = 256 * kMiB;
 
 uint32_t hsmFlagsOf(rpc::bucket::File::Reader file) {
   if (!file.hasOrigin()) return 0;
-  if (file.getOrigin().getEtag().size() == 0) return kHsmExists;
+  // A snapshot's file cannot be exported. It is also marked as dirty if it was cloned by itself.
+  if (file.getOrigin().getEtag().size() == 0 || (file.getSealed() && file.getDirty()))
+    return kHsmExists;
   return kHsmExists | kHsmArchived | (file.getDirty() ? kHsmDirty : 0) |
          (file.getReleased() ? kHsmReleased : 0);
 }
@@ -205,8 +207,9 @@ Example:
 
 const Command kHsmArchive = {"hsm_archive", "start to upload files to their bucket",
                              R"(Usage: tfs hsm_archive [OPTION]... [FILE]...
-Queues the upload of each new or changed FILE in a linked directory, and returns without waiting,
-as lfs does. 'tfs bucket export' waits, reports failed uploads, and also takes directories.
+Queues the upload of each new or changed FILE in a linked directory. It waits up to 5 seconds for
+an agent to start or refuse the uploads, and not for their end, as in lfs.
+'tfs bucket export' waits, reports failed uploads, and also takes directories.
 
   -l, --filelist LIST    also take the files in LIST, one on each line; - is standard input
   -m, --mntpath MOUNT    the files are FIDs of this file system (root only)

@@ -1,9 +1,11 @@
 #include "tfs/bucket/transfer.h"
 
+#include <dirent.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
 #include <cmath>
+#include <filesystem>
 #include <nlohmann/json.hpp>
 
 #include "admin/output/json_text.h"
@@ -14,6 +16,7 @@
 #include "tfs/move/migration_report.h"
 #include "tfs/move/space_need.h"
 #include "tree/layout_xattr.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -70,6 +73,81 @@ void checkStillLoaded(const FileSet& set, Failures& failures) {
                      " again; see 'tfs df'");
 }
 
+// A file has one object, however many hard links it has.
+struct ExportedName {
+  std::string key;
+  std::string path;  // of the name that has this key; empty: it is not in this tree
+  bool isSameName = false;
+};
+
+// None unless the file has several names, and the bucket has its data. Only administrators can ask
+// which directory is linked, so this takes the outermost one in which the key leads to the file.
+std::optional<ExportedName> exportedNameOf(const std::string& path) {
+  struct stat file{};
+  if (stat(path.c_str(), &file) != 0 || file.st_nlink < 2) return std::nullopt;
+  const Descriptor opened = openForBucketCall(path);
+  if (!opened) return std::nullopt;
+  const BucketReply reply = callBucket(*opened, [](auto request) { request.setState(); });
+  const auto state = reply.get().getFile();
+  if (state.getDirty() || state.getOrigin().getEtag().size() == 0) return std::nullopt;
+  ExportedName name{.key = state.getOrigin().getKey().cStr(), .path = {}};
+  std::error_code ignored;
+  const auto real = std::filesystem::canonical(path, ignored);
+  const auto tryName = [&](const std::filesystem::path& candidate) {
+    struct stat other{};
+    if (lstat(candidate.c_str(), &other) == 0 && other.st_dev == file.st_dev &&
+        other.st_ino == file.st_ino)
+      name.path = candidate;
+  };
+  auto top = real;
+  for (struct stat above{}; top.has_relative_path() &&
+                            stat(top.parent_path().c_str(), &above) == 0 &&
+                            above.st_dev == file.st_dev;) {
+    top = top.parent_path();
+    tryName(top / name.key);
+  }
+  // The mount may show only a part of the linked directory.
+  for (size_t slash = name.key.find('/'); name.path.empty() && slash != std::string::npos;
+       slash = name.key.find('/', slash + 1))
+    tryName(top / name.key.substr(slash + 1));
+  name.isSameName = name.path == real.native();
+  return name;
+}
+
+// Reports the names for which an export makes no object.
+void checkExportedNames(const std::string& start, bool hasHardLinks, Failures& failures) {
+  struct stat top{};
+  if (stat(start.c_str(), &top) != 0) return;
+  const auto check = [&](const std::string& path, const std::string& reachable, unsigned type) {
+    if (type != DT_REG) {
+      failures.add(path, EINVAL,
+                   type == DT_LNK ? "not exported: it is a symbolic link; replace it with a copy"
+                                  : "not exported: it is not a regular file");
+    } else if (const auto name = hasHardLinks ? exportedNameOf(reachable) : std::nullopt;
+               name && !name->isSameName) {
+      failures.add(path, EMLINK,
+                   fmt::format("not exported: it is a hard link to the file with the key '{}', and "
+                               "a file has only one object; replace it with a copy made by cat",
+                               printable(name->key)));
+    }
+  };
+  if (!S_ISDIR(top.st_mode)) {
+    // A symbolic link from another file system only leads to the file.
+    struct stat named{};
+    const bool isLink =
+        lstat(start.c_str(), &named) == 0 && S_ISLNK(named.st_mode) && named.st_dev == top.st_dev;
+    return check(start, start, isLink ? DT_LNK : DT_REG);
+  }
+  const auto visit = [&](const Visit& entry) {
+    if (struct stat status{}; entry.type == DT_DIR)
+      return lstat(entry.reachable().c_str(), &status) == 0 && status.st_dev == top.st_dev;
+    check(entry.path, entry.reachable(), entry.type);
+    return false;
+  };
+  // The walk of the export has reported what cannot be read.
+  TreeWalk(visit, [](const std::string&, int) {}).run(start.ends_with('/') ? start : start + "/");
+}
+
 }  // namespace
 
 Failure loadDoesNotFit(const std::string& shortage) {
@@ -118,7 +196,10 @@ void BucketTransfer::take(const BucketTasks::Outcome& outcome) {
     doneBytes_ += outcome.sizeBytes;
     if (!options_.verbose || options_.json) return;
     hideProgress();
-    std::puts(listedName(outcome.path).c_str());
+    const auto name =
+        kind_ == rpc::bucket::TaskKind::EXPORT ? exportedNameOf(outcome.path) : std::nullopt;
+    const bool isOtherName = name && !name->isSameName && !name->path.empty();
+    std::puts(listedName(isOtherName ? name->path : outcome.path).c_str());
   }
 }
 
@@ -163,10 +244,11 @@ int transferTrees(rpc::bucket::TaskKind kind, const BucketWords& paths,
   const auto sets = FileSet::of(paths, failures);
   if (sets.empty()) return failures.firstError();
   BucketTransfer transfer(kind, options, failures);
-  bool isSpaceShort = false;
+  bool isSpaceShort = false, hasHardLinks = false;
   for (const FileSet& set : sets) isSpaceShort |= planTransfer(kind, set, options, transfer);
   const auto visit = [&](const FoundFile& found) {
     if (transfer.hasStopped()) throw TransferStopped();
+    hasHardLinks |= found.status.st_nlink > 1;
     if (!needsBucketTask(kind, readLayout(found.reachable, found.isNamed))) return transfer.skip();
     auto file = found.open();
     if (file)
@@ -182,6 +264,9 @@ int transferTrees(rpc::bucket::TaskKind kind, const BucketWords& paths,
   }
   if (isSpaceShort && failures.count() == 0)
     for (const FileSet& set : sets) checkStillLoaded(set, failures);
+  if (kind == rpc::bucket::TaskKind::EXPORT && !transfer.hasStopped())
+    for (const FileSet& set : sets)
+      for (const std::string& path : set.paths()) checkExportedNames(path, hasHardLinks, failures);
   transfer.printSummary();
   return failures.firstError();
 }

@@ -166,6 +166,10 @@ Volume::Volume(const Mount& fileSystem) : state_(std::make_unique<State>()) {
   state_->actor = {std::make_shared<library::Connection>(volumeOptions(fileSystem)),
                    volumeIdentity(fileSystem)};
   const auto session = state_->actor.connection->session();
+  // The MDS's advice on reserved ports is for mounts.
+  if (session.errnoOrZero() == EACCES && geteuid() != 0 &&
+      library::lastError().find("reserved-port") != std::string::npos)
+    throw Failure(EPERM, "this command needs root or an admin key; " + keyAdvice(fileSystem, true));
   if (session.errnoOrZero() == EACCES)
     throw Failure(EPERM, library::lastError() + "; " + keyAdvice(fileSystem, true));
   if (!session) throw Failure(ENOTCONN, library::lastError());

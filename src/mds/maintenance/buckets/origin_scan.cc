@@ -22,7 +22,7 @@ bool isListed(const BucketFile& file, rpc::bucket::ScanList list) {
 void addToTotals(const BucketFile& file, rpc::bucket::Totals::Builder totals) {
   totals.setFiles(totals.getFiles() + 1);
   totals.setBytes(totals.getBytes() + file.sizeBytes);
-  if (file.record->dirty) {
+  if (file.record->dirty && !file.sealed) {  // a snapshot's file cannot be exported
     totals.setDirtyFiles(totals.getDirtyFiles() + 1);
     totals.setDirtyBytes(totals.getDirtyBytes() + file.sizeBytes);
   }
