@@ -53,3 +53,6 @@ expect "unlinked corpus; loaded 3 files (20 B)" "$tfs" bucket unlink --load "$da
 stop_agent
 expect $'first\nmore\nsecond\nfourth\nthird' cat "$data"/{a,sub/b,c,new}
 expect "$data/c: (0x00000000)" "$tfs" hsm_state "$data/c"
+says 39 "is then a conflict" bucket link "$data" corpus
+says 2 "is not linked, and no agent has it" bucket unlink corpsu "$mnt"
+says 2 "is not linked, and no agent has it" bucket status --scan corpsu "$mnt"

@@ -65,6 +65,7 @@ echo new >"$few/new"
 says 16 "'$few/f000002': it has changes" bucket release "$data/few"
 says 16 "^released 0 files (0 B), nothing to do for 4, 1 not in a bucket, 1 failed$" bucket release "$data/few"
 says 30 "exports are off" bucket export "$few/new"
+says 30 "exports are off" hsm_archive "$few/new"
 exec {writer}>>"$few/new"
 says 16 "open for writing" bucket export "$few/new"
 exec {writer}>&-
@@ -74,7 +75,7 @@ exec {writer}>&-
 # shellcheck source=test/lib/harness/as_user.sh
 . "$ROOT/test/lib/harness/as_user.sh"
 expect "loaded 1 file (100 B)" user_tfs bucket load "$few/f000003"
-refused 1 "admin key\|only root\|access denied" user_tfs bucket status "$mnt"
+refused 1 "needs root or an admin key\|only root may\|only an admin key\|give a valid admin key" user_tfs bucket status "$mnt"
 ! user_tfs bucket release "$few/f000003" || fail "a user has released the file of another user"
 "$tfs" hsm_release --mntpath "$mnt" "$("$tfs" path2fid "$few/f000003")"
 expect True fields released hsm_state "$few/f000003"
