@@ -65,9 +65,9 @@ expect 0 fields buckets.0.totals.dirty_files bucket status --scan "$data"
 expect False fields dirty hsm_state "$data/.snapshots/kept/ck/step"
 
 echo "-- credentials that may not write"
-echo new >"$data/new"
+echo again >>"$data/ck/step"
 s3_fault deny kind=put
-says 13 "access is denied.*s3:PutObject" bucket export "$data/new"
+says 13 "access is denied.*s3:PutObject" bucket export "$data/ck/step"
 expect 0 agent_metric 'trainfs_bucket_agent_problem{bucket="corpus"}'
 says 0 "remedy: correct that cause" bucket status "$data"
 s3_clear
