@@ -49,7 +49,7 @@ expect_soon 2 released_files "$data"
 put_object c <(echo fourth)
 expect "4 1 0" fields "objects created conflicts" bucket refresh "$data"
 says 16 "3 files (20 B).* --load" bucket unlink "$data"
-expect "unlinked corpus; loaded 3 files (20 B)" "$tfs" bucket unlink --load "$data"
+says 0 "^unlinked corpus; loaded 3 files (20 B)$" bucket unlink --load "$data"
 stop_agent
 expect $'first\nmore\nsecond\nfourth\nthird' cat "$data"/{a,sub/b,c,new}
 expect "$data/c: (0x00000000)" "$tfs" hsm_state "$data/c"

@@ -63,7 +63,7 @@ rm -r "$mnt/far/gone"
 until_true 60 has_finding degraded:bucket_directory_removed
 says 0 "directory  removed" bucket status second "$fs"
 says 2 "was removed" bucket refresh second "$fs"
-expect "unlinked second" "$tfs" bucket unlink second "$fs"
+says 0 "^unlinked second$" bucket unlink second "$fs"
 says 0 "is not linked, and no file refers to it" bucket unlink second "$fs"
 
 # ---- unlink finds files that have left the directory ----
