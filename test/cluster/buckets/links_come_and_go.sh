@@ -75,7 +75,7 @@ cat "$data/d000/f000000" >/dev/null
 "$tfs" bucket load -q "$data/d000/f000002"
 says 16 "63 files .*, 32 of them in snapshots" bucket unlink corpus "$fs"
 says 16 "outside the linked directory: $mnt/far/moved" bucket unlink --drop "$data"
-says 16 "outside the linked directory: $mnt/full/second-name" bucket unlink --drop corpus "$fs"
+says 16 "outside the linked directory: $fs/full/second-name" bucket unlink --drop corpus "$fs"
 says 16 "63 files" bucket unlink corpus "$fs"
 says 0 "released files in snapshots: 32; they stay readable only while" bucket unlink --drop --force corpus "$fs"
 expect "$data/d000/f000002" find "$data" "$mnt/far" "$mnt/full/" -type f ! -name x ! -name f000000
