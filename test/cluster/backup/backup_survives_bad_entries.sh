@@ -29,7 +29,8 @@ is_retried() {
   rm -rf restored
   backup restore --class critical --partial --to "$WORK/restored" >said 2>&1 || [ $? = 117 ] || fail "$(cat said)"
   cmp "$mnt/good.pt" restored/good.pt
-  expect delta backup_fields form run --class critical
+  form=$(backup_fields form run --class critical) # It also warns that no manager runs.
+  expect delta echo "$form"
   restore_has good.pt "$3"
 }
 
