@@ -19,7 +19,8 @@ void addIfResident(const View& view, InodeId inode, std::string_view bucket,
   if (!stored) return page.gone.push_back(inode);
   if (isReleased(*stored)) return;
   auto file = findBucketFile(view, inode);
-  if (!file || !file->record || file->record->dirty || file->sizeBytes == 0) return;
+  if (!file || !file->record) return page.gone.push_back(inode);  // its bucket was unlinked
+  if (file->record->dirty || file->sizeBytes == 0) return;
   page.resident.push_back(inode);
   if (file->record->origin.bucket == bucket) page.origins.files.push_back(*std::move(file));
 }

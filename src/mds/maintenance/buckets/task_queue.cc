@@ -253,7 +253,8 @@ void TaskQueue::endRun(Task& task) {
 
 void TaskQueue::retry(Position task, kj::TimePoint now) {
   Bucket& bucket = *task->bucket;
-  if (bucket.pausedUntil <= now) {
+  // The exports of new files share one queue, whichever bucket they go to.
+  if (!bucket.name.empty() && bucket.pausedUntil <= now) {
     bucket.pausedUntil = now + retryDelay(bucket.pauses);
     bucket.pauses += bucket.pauses < UINT8_MAX ? 1 : 0;
   }
