@@ -93,8 +93,8 @@ class BucketDiagnosis {
 
   void add(Severity severity, const char* kind, const std::string& cause, const std::string& effect,
            const std::string& remedy) {
-    findings_.push_back({severity, kind, "bucket " + printable(name_), printable(cause), effect,
-                         printable(remedy)});
+    const auto target = name_.empty() ? "exports of new files" : "bucket " + printable(name_);
+    findings_.push_back({severity, kind, target, printable(cause), effect, printable(remedy)});
   }
 
   const Mount& mount_;
@@ -109,7 +109,7 @@ std::vector<HealthFinding> diagnoseBuckets(const Mount& mount, const BucketSurve
   std::vector<HealthFinding> findings;
   for (const auto& [name, bucket] : survey.buckets) {
     BucketDiagnosis diagnosis(mount, name, findings);
-    diagnosis.checkAgents(survey, bucket);
+    if (!name.empty()) diagnosis.checkAgents(survey, bucket);
     diagnosis.checkTasks(bucket, nowSeconds);
     if (const LinkedBucket* link = survey.linkOf(name)) diagnosis.checkLink(*link);
   }

@@ -65,10 +65,10 @@ void BucketSurvey::add(uint16_t mdt, rpc::bucket::Reply::Reader reply) {
     }
   }
   for (const auto queue : status.getQueues()) {
-    if (queue.getBucket().size() == 0)
-      unassignedExports += queue.getQueued() + queue.getRunning();
-    else
-      addBucketQueue(queue, buckets[queue.getBucket().cStr()]);
+    const std::string name = queue.getBucket().cStr();
+    if (name.empty()) unassignedExports += queue.getQueued() + queue.getRunning();
+    // The MDS does not know the bucket of a new file, so those failures get the empty name.
+    if (!name.empty() || queue.getFailures() != 0) addBucketQueue(queue, buckets[name]);
   }
 }
 

@@ -129,6 +129,7 @@ int showBuckets(const BucketWords& words, const BucketOptions& options) {
   const BucketChoice choice = chooseBucket(words);
   BucketAdmin admin(choice.fileSystem);
   BucketSurvey survey = admin.survey(true);
+  auto failedNewExports = survey.buckets.extract("");  // not a bucket; only a finding shows them
   if (const std::string name = admin.nameOf(choice, survey); !name.empty()) {
     // Files can have origins in a bucket that has neither a link nor an agent.
     if (!survey.buckets.contains(name) &&
@@ -153,6 +154,8 @@ int showBuckets(const BucketWords& words, const BucketOptions& options) {
     else
       printBucketReport(report);
   }
+  const bool hasBuckets = !survey.buckets.empty();
+  survey.buckets.insert(std::move(failedNewExports));
   const auto findings = diagnoseBuckets(admin.fileSystem(), survey, std::time(nullptr));
   if (options.json) {
     printJson({{"buckets", all},
@@ -160,7 +163,7 @@ int showBuckets(const BucketWords& words, const BucketOptions& options) {
                {"findings", findingsJson(findings)}});
     return 0;
   }
-  if (survey.buckets.empty()) std::puts("no bucket is linked, and no agent is running");
+  if (!hasBuckets) std::puts("no bucket is linked, and no agent is running");
   if (survey.unassignedExports != 0)
     fmt::print("exports of new files, queued or running: {}\n", survey.unassignedExports);
   for (const HealthFinding& each : findings)
