@@ -76,6 +76,8 @@ class Unlinker {
 
   // Clones, restored backups and moved files refer to the bucket too.
   void admitDrop() {
+    const char* label =
+        directory_.empty() ? "released: " : "released, and outside the linked directory: ";
     uint64_t count = 0;
     admin_.scan(name_, rpc::bucket::ScanList::RELEASED, [&](BucketAdmin::Files files) {
       std::vector<InodeId> inodes;
@@ -87,15 +89,19 @@ class Unlinker {
       };
       for (const std::string& path : mapInParallel(inodes, find, kDropThreads))
         if (!path.empty() && ++count <= kOutsideNamesShownMax)
-          warning(kBucketCommand, "released, and outside the linked directory: " + path);
+          warning(kBucketCommand, label + path);
     });
-    if (count != 0 && !options_.forces)
-      throw Failure(
-          EBUSY,
-          fmt::format(
-              "--drop would also remove {} outside the linked directory, so nothing was changed; "
-              "keep such files with 'tfs bucket load', or add --force to remove them",
-              countedFiles(count)));
+    if (count == 0 || options_.forces) return;
+    const std::string risk =
+        directory_.empty() ? fmt::format(
+                                 "the linked directory is no longer known, and --drop would remove "
+                                 "{} anywhere in the file system",
+                                 countedFiles(count))
+                           : fmt::format("--drop would also remove {} outside the linked directory",
+                                         countedFiles(count));
+    throw Failure(EBUSY, risk +
+                             ", so nothing was changed; keep such files with 'tfs bucket load', or "
+                             "add --force to remove them");
   }
 
   void admit(const BucketTotals& totals) {
@@ -171,7 +177,9 @@ class Unlinker {
     const auto outside = nameOutside(inode);
     if (!outside) return {outside.errnoOrZero(), std::strerror(outside.errnoOrZero())};
     if (outside->has_value() && !options_.forces)
-      return {EBUSY, "it has a name outside the linked directory; load it, or add --force"};
+      return {EBUSY, directory_.empty()
+                         ? "the linked directory is no longer known; load the file, or add --force"
+                         : "it has a name outside the linked directory; load it, or add --force"};
     const BucketReply reply = admin_.send(inode, [&](rpc::bucket::Request::Builder request) {
       auto remove = request.initRemove();
       remove.setOrigin(file.getOrigin());

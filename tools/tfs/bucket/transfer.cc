@@ -80,8 +80,25 @@ struct ExportedName {
   bool isSameName = false;
 };
 
-// None unless the file has several names, and the bucket has its data. Only administrators can ask
-// which directory is linked, so this takes the outermost one in which the key leads to the file.
+// Only administrators can ask which directory is linked. But the export of a clean file uploads
+// nothing, and returns the inode number of the directory with the exported name. Empty: it failed.
+std::string askExportedDirectory(int file) {
+  constexpr int kWaitsMax = 30, kWaitMilliseconds = 1000;
+  uint64_t task = 0;
+  for (int waits = 0; waits < kWaitsMax; ++waits) {
+    const BucketReply reply = callBucket(file, [&](rpc::bucket::Request::Builder request) {
+      auto submit = request.initSubmit();
+      submit.setKind(rpc::bucket::TaskKind::EXPORT);
+      submit.setTask(task);
+      submit.setWaitMilliseconds(kWaitMilliseconds);
+    });
+    if (reply.error() != EINPROGRESS) return reply.get().getProgress().getSource().cStr();
+    task = reply.get().getTask();
+  }
+  return {};
+}
+
+// None unless the file has several names, and the bucket has its data.
 std::optional<ExportedName> exportedNameOf(const std::string& path) {
   struct stat file{};
   if (stat(path.c_str(), &file) != 0 || file.st_nlink < 2) return std::nullopt;
@@ -93,11 +110,12 @@ std::optional<ExportedName> exportedNameOf(const std::string& path) {
   ExportedName name{.key = state.getOrigin().getKey().cStr(), .path = {}};
   std::error_code ignored;
   const auto real = std::filesystem::canonical(path, ignored);
+  std::vector<std::filesystem::path> matches;  // the names that end like the key
   const auto tryName = [&](const std::filesystem::path& candidate) {
     struct stat other{};
     if (lstat(candidate.c_str(), &other) == 0 && other.st_dev == file.st_dev &&
         other.st_ino == file.st_ino)
-      name.path = candidate;
+      matches.push_back(candidate);
   };
   auto top = real;
   for (struct stat above{}; top.has_relative_path() &&
@@ -107,9 +125,18 @@ std::optional<ExportedName> exportedNameOf(const std::string& path) {
     tryName(top / name.key);
   }
   // The mount may show only a part of the linked directory.
-  for (size_t slash = name.key.find('/'); name.path.empty() && slash != std::string::npos;
+  for (size_t slash = name.key.find('/'); slash != std::string::npos;
        slash = name.key.find('/', slash + 1))
     tryName(top / name.key.substr(slash + 1));
+  if (matches.size() > 1) {
+    const std::string directory = askExportedDirectory(*opened);
+    std::erase_if(matches, [&](const std::filesystem::path& match) {
+      struct stat parent{};
+      return stat(match.parent_path().c_str(), &parent) != 0 ||
+             std::to_string(parent.st_ino) != directory;
+    });
+  }
+  if (!matches.empty()) name.path = matches.front();
   name.isSameName = name.path == real.native();
   return name;
 }
