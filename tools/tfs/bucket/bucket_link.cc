@@ -7,6 +7,7 @@
 #include <chrono>
 #include <nlohmann/json.hpp>
 #include <thread>
+#include <utility>
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -39,9 +40,9 @@ void printTaskNotes(rpc::bucket::Progress::Reader progress) {
 BucketReply runLinkTask(BucketAdmin& admin, rpc::bucket::TaskKind kind, const std::string& name,
                         const BucketOptions& options) {
   const bool isProbe = kind == rpc::bucket::TaskKind::PROBE;
-  const auto deadline = std::chrono::steady_clock::now() + kBucketProbeTimeout;
+  auto deadline = std::chrono::steady_clock::now() + kBucketProbeTimeout;
   std::string reason;
-  uint64_t task = 0;
+  uint64_t task = 0, scannedPages = 0;
   for (;;) {
     BucketReply reply = admin.send(kRootInode, [&](rpc::bucket::Request::Builder request) {
       auto submit = request.initSubmit();
@@ -65,6 +66,9 @@ BucketReply runLinkTask(BucketAdmin& admin, rpc::bucket::TaskKind kind, const st
     }
     if (const std::string now = reply.get().getMessage().cStr(); !now.empty() && reason.empty())
       warning(kBucketCommand, "waiting: " + (reason = now));
+    // A probe scans the MDTs for files of the bucket, which takes long in a large file system.
+    if (std::exchange(scannedPages, progress.getObjects()) != progress.getObjects())
+      deadline = std::chrono::steady_clock::now() + kBucketProbeTimeout;
     if (isProbe && std::chrono::steady_clock::now() > deadline)
       throw Failure(ETIMEDOUT,
                     "the bucket '" + name + "' does not respond; see 'tfs bucket status'");

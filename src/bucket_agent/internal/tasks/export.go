@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"unicode/utf8"
 
@@ -44,6 +45,7 @@ func (r *Runner) export(ctx context.Context, t *Task) error {
 		return err
 	}
 	if origin := t.File.Origin; !t.File.Dirty && origin.ETag != "" && origin.Bucket == link.Bucket && origin.Key == key {
+		r.reportDirectory(t, link.Directory, key)
 		return nil
 	}
 	bucket := t.Settings.Buckets[link.Bucket]
@@ -55,6 +57,19 @@ func (r *Runner) export(ctx context.Context, t *Task) error {
 	}
 	e := &export{Runner: r, task: t, bucket: bucket, key: key}
 	return described(bucket, key, e.run(ctx))
+}
+
+// reportDirectory lets tfs tell which of several hard links has the key.
+func (r *Runner) reportDirectory(t *Task, directory uint64, key string) {
+	names := strings.Split(key, "/")
+	for _, name := range names[:len(names)-1] {
+		found, err := r.cluster.Lookup(directory, name)
+		if err != nil { // The file has been renamed since.
+			return
+		}
+		directory = found.Inode
+	}
+	t.update(func(p *protocol.Progress) { p.Source = strconv.FormatUint(directory, 10) })
 }
 
 // The task goes only to agents with the bucket of the file's origin, if it has one.

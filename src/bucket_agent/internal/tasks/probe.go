@@ -14,17 +14,16 @@ import (
 // A user waits for the result, so a server that stays silent gets less than its usual timeout.
 const pingTimeout = 10 * time.Second
 
-// The files by which a probe judges a url, and the time in which it looks for them.
-const (
-	sampledFilesMax = 16
-	sampleTimeout   = 10 * time.Second
-)
+// The files by which a probe judges a url.
+const sampledFilesMax = 16
 
 // sampleKeys returns the keys of some files that a refresh would remove if their objects were missing.
-func (r *Runner) sampleKeys(parent context.Context, bucket string) (sample []string, err error) {
-	ctx, cancel := context.WithTimeout(parent, sampleTimeout)
+// It has no timeout, because only a complete scan shows that there are none.
+func (r *Runner) sampleKeys(parent context.Context, t *Task) (sample []string, err error) {
+	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
-	err = r.scan(ctx, bucket, "all", func(files []protocol.File) {
+	err = r.scan(ctx, t.Bucket, "all", func(files []protocol.File) {
+		t.update(func(p *protocol.Progress) { p.Objects++ }) // tfs waits while this grows
 		for _, file := range files {
 			if len(sample) < sampledFilesMax && !file.Sealed && !file.Dirty && file.Origin.ETag != "" {
 				sample = append(sample, file.Origin.Key)
@@ -48,30 +47,39 @@ func (r *Runner) checkNewSource(ctx context.Context, t *Task, bucket *store.Buck
 	if !isLinked && !errors.Is(err, syscall.ENOENT) {
 		return err
 	}
-	if isLinked && checkSource(bucket, link) == nil || !isLinked && !isEmpty {
+	if isLinked && checkSource(bucket, link) == nil {
 		return nil
 	}
 	refuse := func(lack string) error {
-		return fail(syscall.EINVAL, "bucket %s was linked as %s, but its url is now %s, which has %s; nothing was changed; "+
-			"correct the url, or first run: tfs bucket unlink %[1]s", bucket.Name, link.Source, bucket.URL(), lack)
+		past := "files refer to the bucket " + bucket.Name
+		if isLinked {
+			past = fmt.Sprintf("bucket %s was linked as %s", bucket.Name, link.Source)
+		}
+		return fail(syscall.EINVAL, "%s, but its url is now %s, which %s; nothing was changed; "+
+			"correct the url, or first run: tfs bucket unlink %s", past, bucket.URL(), lack, bucket.Name)
 	}
 	if isLinked && isEmpty {
-		return refuse("no objects")
+		return refuse("has no objects")
 	}
-	sample, err := r.sampleKeys(ctx, bucket.Name)
+	sample, err := r.sampleKeys(ctx, t)
 	if err != nil || len(sample) == 0 {
 		return err
 	}
-	if !isLinked {
-		return fail(syscall.EINVAL, "%s has no objects, but files refer to this bucket; nothing was changed; "+
-			"correct the url, or first run: tfs bucket unlink %s", bucket.Describe(""), bucket.Name)
+	if isEmpty {
+		return refuse("has no objects")
 	}
+	var missing []string
 	for _, key := range sample {
-		if _, err := bucket.Head(ctx, t.Rank, key, ""); !store.Is(err, store.Missing) {
+		if _, err := bucket.Head(ctx, t.Rank, key, ""); store.Is(err, store.Missing) {
+			missing = append(missing, key)
+		} else if err != nil {
 			return err
 		}
 	}
-	return refuse(fmt.Sprintf("none of the keys that were tried, such as '%s'", sample[0]))
+	if 2*len(missing) < len(sample) {
+		return nil
+	}
+	return refuse(fmt.Sprintf("lacks %d of the %s in a sample, such as '%s'", len(missing), counted(int64(len(sample)), "key"), missing[0]))
 }
 
 func (r *Runner) probe(ctx context.Context, t *Task, bucket *store.Bucket) error {

@@ -132,25 +132,37 @@ func (r *releaseRound) run(ctx context.Context) error {
 	if r.atLeastBytes > 0 { // Each round waits for the OSTs' reports, so it must make room for more than one small file.
 		excess = max(excess, before.TotalBytes/20)
 	}
-	candidates, err := r.coldest(ctx)
-	if err != nil {
-		return err
-	}
 	r.failed = map[string]error{}
-	for len(candidates) > 0 && (r.freedBytes < excess || r.bytes < r.atLeastBytes) && ctx.Err() == nil {
-		candidates = r.releaseSome(ctx, candidates, excess)
+	// If none of the coldest files can be released, as when their objects are gone, warmer ones follow.
+	for tried := (protocol.File{UsedSeconds: math.MinInt64}); r.files == 0 && len(r.failed) < len(r.buckets); {
+		candidates, err := r.coldest(ctx, tried)
+		if err != nil {
+			return err
+		}
+		for rest := candidates; len(rest) > 0 && (r.freedBytes < excess || r.bytes < r.atLeastBytes) && ctx.Err() == nil; {
+			rest = r.releaseSome(ctx, rest, excess)
+		}
+		if len(candidates) < candidatesMax {
+			break
+		}
+		tried = candidates[candidatesMax-1]
 	}
 	if r.files == 0 {
 		return cmp.Or(context.Cause(ctx), r.failed[r.task.Bucket])
 	}
-	logs.Info("space is short: released %d files with %d bytes", r.files, r.bytes)
+	logs.Info("space is short: released %s with %s", counted(r.files, "file"), counted(r.bytes, "byte"))
 	return r.settle(ctx, before)
 }
 
-func (r *releaseRound) coldest(ctx context.Context) ([]protocol.File, error) {
+func byLastUse(a, b protocol.File) int {
+	return cmp.Or(cmp.Compare(a.UsedSeconds, b.UsedSeconds), cmp.Compare(a.Inode, b.Inode))
+}
+
+// coldest returns the coldest of the files that are warmer than `tried`.
+func (r *releaseRound) coldest(ctx context.Context, tried protocol.File) ([]protocol.File, error) {
 	var found []protocol.File
 	trim := func() {
-		slices.SortStableFunc(found, func(a, b protocol.File) int { return cmp.Compare(a.UsedSeconds, b.UsedSeconds) })
+		slices.SortFunc(found, byLastUse)
 		found = found[:min(len(found), candidatesMax)]
 	}
 	now := time.Now()
@@ -158,10 +170,10 @@ func (r *releaseRound) coldest(ctx context.Context) ([]protocol.File, error) {
 		err := r.scan(ctx, bucket.Name, "releasable", func(files []protocol.File) {
 			for _, file := range files {
 				// A time far in the future was set by a user, and must not pin the file.
-				if now.Sub(time.Unix(file.UsedSeconds, 0)).Abs() >= r.spare {
-					found = append(found, file)
-				} else {
+				if now.Sub(time.Unix(file.UsedSeconds, 0)).Abs() < r.spare {
 					r.hasSpared = true
+				} else if byLastUse(file, tried) > 0 {
+					found = append(found, file)
 				}
 			}
 			if len(found) >= 2*candidatesMax {

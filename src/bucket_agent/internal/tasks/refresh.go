@@ -86,8 +86,9 @@ func (r *Runner) refresh(ctx context.Context, t *Task, bucket *store.Bucket) (er
 	} else if err != nil {
 		return described(bucket, "", err)
 	}
-	logs.Info("refreshed %s: %d objects, %d files created, %d replaced, %d removed, %d conflicts, %d keys skipped", bucket.Name,
-		progress.Objects, progress.Created, progress.Replaced, progress.Removed, progress.Conflicts, progress.Skipped)
+	logs.Info("refreshed %s: %s, %s created, %d replaced, %d removed, %s, %s skipped", bucket.Name,
+		counted(progress.Objects, "object"), counted(progress.Created, "file"), progress.Replaced, progress.Removed,
+		counted(progress.Conflicts, "conflict"), counted(progress.Skipped, "key"))
 	return nil
 }
 

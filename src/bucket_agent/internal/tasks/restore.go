@@ -19,6 +19,8 @@ const (
 	spaceRoundsMax      = 20
 	idleSpaceRoundsMax  = 3
 	pauseAfterIdleRound = 2 * time.Second
+	// Files that are still spared this long after the last release are in constant use.
+	waitForSparedMax = 2 * spareAtLeastFor
 	// For this long after an ENOSPC, restores claim their space before they download.
 	claimFor = 5 * time.Minute
 )
@@ -52,6 +54,7 @@ func (r *Runner) fillWithLittleSpace(ctx context.Context, t *Task, bucket *store
 	defer release()
 	// The other files of a load that has just failed need not wait for the same result.
 	isHopeless := t.Urgency != protocol.Reader && time.Since(turn.failedAt) < idleSpaceRoundsMax*pauseAfterIdleRound
+	releasedAt := time.Now()
 	for round, idleRounds := 0, 0; round < spaceRoundsMax && idleRounds < idleSpaceRoundsMax; round++ {
 		space, err := r.Measure()
 		if err != nil {
@@ -70,13 +73,15 @@ func (r *Runner) fillWithLittleSpace(ctx context.Context, t *Task, bucket *store
 		if err != nil {
 			return err
 		}
-		if !hasReleased {
-			if !hasSpared {
-				idleRounds++
-			}
-			if !store.Pause(ctx, pauseAfterIdleRound) {
-				return context.Cause(ctx)
-			}
+		if hasReleased {
+			releasedAt = time.Now()
+			continue
+		}
+		if !hasSpared || time.Since(releasedAt) >= waitForSparedMax {
+			idleRounds++
+		}
+		if !store.Pause(ctx, pauseAfterIdleRound) {
+			return context.Cause(ctx)
 		}
 	}
 	turn.failedAt = time.Now()

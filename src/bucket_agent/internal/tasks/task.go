@@ -82,6 +82,13 @@ func Shortened(text string) string {
 	return strings.ToValidUTF8(text[:half]+"..."+text[len(text)-half:], "")
 }
 
+func counted(count int64, noun string) string {
+	if count != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", count, noun)
+}
+
 func fail(errno syscall.Errno, format string, args ...any) error {
 	return protocol.Error{Errno: errno, Message: fmt.Sprintf(format, args...)}
 }
