@@ -14,6 +14,7 @@ data=$mnt/data
 use_prefix() { stop_agent && bucket_url=s3://bucket/$1 && start_agent; }
 for prefix in texts moved; do put_object $prefix/a <(echo first); done
 put_object unrelated/b <(echo second)
+for prefix in texts moved similar; do put_object $prefix/README <(echo read); done
 bucket_url=s3://bucket/texts
 bucket_settings="export = true
 $(bucket_table empty s3://bucket/nothing)
@@ -22,7 +23,7 @@ start_agent
 
 echo "-- link"
 mkdir -m 1777 "$data"
-says 0 "1 object (6 B); 1 file created" bucket link "$data" corpus
+says 0 "2 objects (11 B); 2 files created" bucket link "$data" corpus
 expect 644 stat -c %a "$data/a"
 says 0 "s3://bucket/nothing/ has no objects" bucket link "$mnt/empty" empty
 install -d -o 1234 "$mnt/limited"
@@ -33,8 +34,10 @@ echo "-- a changed url"
 use_prefix txets
 says 22 "is now s3://bucket/txets/, which has no objects" bucket link "$data" corpus
 use_prefix unrelated
-says 22 "none of the keys that were tried, such as 'a'" bucket link "$data" corpus
-expect a ls "$data"
+says 22 "lacks 2 of the 2 keys in a sample" bucket link "$data" corpus
+use_prefix similar
+says 22 "lacks 1 of the 2 keys in a sample, such as 'a'" bucket link "$data" corpus
+expect "README a" xargs < <(LC_ALL=C ls "$data")
 use_prefix moved
 says 0 "is now s3://bucket/moved/" bucket link "$data" corpus
 expect first cat "$data/a"
@@ -52,6 +55,10 @@ says 31 "sub/ck/step': not exported" bucket export "$data/ck/sub"
 echo more >>"$data/ck/step"
 says 31 "^$data/ck/step$" bucket export -v "$data/ck/sub"
 says 0 "nothing to do for 1" bucket export "$data/ck/step"
+echo weights >"$data/model"
+ln "$data/model" "$mnt/model" # Its path ends with the key too.
+says 0 "^exported 1 file (8 B)$" bucket export "$data/model"
+says 31 "not exported: it is a hard link" bucket export "$mnt/model"
 ln -s a "$data/soft"
 says 22 "not exported: it is a symbolic link" bucket export "$data/soft"
 mkdir "$data/special"
@@ -65,8 +72,13 @@ expect 0 fields buckets.0.totals.dirty_files bucket status --scan "$data"
 expect False fields dirty hsm_state "$data/.snapshots/kept/ck/step"
 
 echo "-- credentials that may not write"
-echo again >>"$data/ck/step"
+echo new >"$data/new"
 s3_fault deny kind=put
+says 13 "access is denied.*s3:PutObject" bucket export "$data/new"
+says 0 "^exports of new files: failed tasks: 1;" bucket status "$data"
+has_finding notice:bucket_task_failed || fail "tfs health lacks the failed export of a new file"
+expect corpus fields buckets.0.bucket bucket status "$mnt"
+echo again >>"$data/ck/step"
 says 13 "access is denied.*s3:PutObject" bucket export "$data/ck/step"
 expect 0 agent_metric 'trainfs_bucket_agent_problem{bucket="corpus"}'
 says 0 "remedy: correct that cause" bucket status "$data"
@@ -80,3 +92,12 @@ expect first cat "$mnt/clone"
 says 0 "new or renamed files" bucket unlink --drop "$data"
 [ ! -e "$data/a" ] || fail "a released file stays"
 expect first cat "$mnt/clone"
+
+echo "-- files without a link, as after the restore of a backup"
+"$tfs" clone "$data/.snapshots/kept/README" "$data/README"
+says 16 "the linked directory is no longer known, and --drop would remove 1 file " bucket unlink --drop corpus "$mnt"
+use_prefix unrelated
+says 22 "files refer to the bucket corpus, .* lacks 1 of the 1 key " bucket link --merge "$data" corpus
+[ -e "$data/README" ] || fail "a wrong url has removed a file"
+says 0 "removed 1 file" bucket unlink --drop --force corpus "$mnt"
+says 0 "1 file created" bucket link --merge "$data" corpus

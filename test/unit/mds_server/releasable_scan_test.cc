@@ -83,6 +83,19 @@ TEST_CASE("scans for releasable files follow restores, releases and writes", "[m
   CHECK(fs.scan().empty());
 }
 
+TEST_CASE("a file without an origin leaves the index of resident files", "[mds]") {
+  ScanFixture fs;
+  fs.restore(fs.linked);
+  CHECK(fs.scan() == Files{fs.linked});
+  const auto origin = fs.recordOf(fs.linked);
+  fs.multiply(fs.linked, 1);
+  fs.change([&](Txn& txn) { txn.erase(originKey(fs.linked)); });
+  const Files others = fs.scan();
+  // A scan would find this origin only by the file's bit.
+  fs.change([&](Txn& txn) { putOrigin(txn, fs.linked, origin); });
+  CHECK(fs.scan() == others);
+}
+
 TEST_CASE("the index of resident files covers no gap, and nothing once it is full", "[mds]") {
   ResidentIndex index(2);
   for (const uint64_t number : {63, 64, 1023, 1024}) index.add({number});

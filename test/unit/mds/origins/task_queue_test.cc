@@ -188,6 +188,16 @@ TEST_CASE("an unreachable bucket is retried slowly, and delays no other", "[buck
   REQUIRE(scene.first().failures == 0);
 }
 
+TEST_CASE("the retry of a new file's export delays no other", "[buckets]") {
+  Scene scene;
+  scene.submit({Kind::kExport, {1}, ""});
+  REQUIRE(scene.report(scene.take().at(0), Progress::kRetry));
+  scene.submit({Kind::kExport, {2}, ""});
+  REQUIRE(filesOf(scene.take()) == Files{2});
+  scene.pass(TaskQueue::kRetryDelayLeast);
+  REQUIRE(filesOf(scene.take()) == Files{1});
+}
+
 TEST_CASE("a dropped prefetch does not fail a reader that has come since", "[buckets]") {
   Scene scene;
   scene.submit(restoreOf(1), Urgency::kPrefetch);
