@@ -29,7 +29,8 @@ echo "-- later"
 for number in 1 2; do head -c 100K /dev/urandom >"$mnt/new$number"; done
 put_at 5 10 changed
 rm "$mnt/removed" model/removed
-"$tfs" migrate -q -c 2 -S 64K "$mnt"/files/1? "$mnt/single/1"
+"$tfs" migrate -q -c 2 -S 64K "$mnt"/files/1?
+"$tfs" migrate -q --copies 1 -o 3,4 -S 64K "$mnt/single/1" # On OST 0, the drain would need another checkpoint.
 "$tfs" ost drain 0 "$mnt"
 has_no_replicas() { [ -z "$(find "$cluster/ost0/objects" -type f)" ]; }
 until_true 120 has_no_replicas
@@ -83,3 +84,12 @@ backup run --class metadata
 expect 2 object_count "$mnt/single/2"
 backup run --class metadata
 expect_soon 1 object_count "$mnt/single/2"
+
+echo "-- a drain says that it waits for a checkpoint"
+minicluster start manager0
+"$tfs" ost drain 3 "$mnt" >drained 2>&1 &
+drain=$!
+until_true 120 grep -q "stay until the next recovery checkpoint" drained
+refused "still has" "$tfs" ost remove 3 "$mnt"
+backup run --class metadata
+wait "$drain" || fail "$(cat drained)"

@@ -19,6 +19,8 @@
 #include "admin/output/sizes.h"
 #include "admin/services/drain_client.h"
 #include "admin/services/manager_client.h"
+#include "backup/policy.h"
+#include "backup/status.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
@@ -63,6 +65,12 @@ Remainder remainderOn(const Osts& osts, const ClusterStatus& status, const Drain
   for (const ChainRow& row : status.chains)
     left.chains += std::ranges::any_of(row.members, isMeant, &ChainMember::ost) ? 1 : 0;
   return left;
+}
+
+bool hasCheckpoint(const ClusterStatus& status) {
+  return std::ranges::any_of(backup::statusIn(status.config), [](const backup::JobStatus& job) {
+    return job.className == backup::kCheckpointClass && job.good != 0;
+  });
 }
 
 class Drain {
@@ -203,6 +211,10 @@ void Drain::warnOnce(const std::string& text) {
 
 void Drain::warnOfObstacles(const Remainder& left, const ManagerReply& manager) {
   if (left.chains != 0 && !status_.rebuildHeldBack.empty()) warnOnce(status_.rebuildHeldBack);
+  if (left.use.files == 0 && left.chains == 0 && left.use.pending != 0 && hasCheckpoint(status_))
+    warnOnce(
+        "the old objects of moved files stay until the next recovery checkpoint; to make it now, "
+        "run: tfs backup run --class metadata");
   if (left.use.files == 0) return;
   if (!manager.error && manager.status.active.empty() && !manager.status.electing)
     warnOnce(std::string("files with one copy cannot move: ") + kNoManager);
