@@ -128,8 +128,9 @@ std::optional<ExportedName> exportedNameOf(const std::string& path) {
   for (size_t slash = name.key.find('/'); slash != std::string::npos;
        slash = name.key.find('/', slash + 1))
     tryName(top / name.key.substr(slash + 1));
-  if (matches.size() > 1) {
-    const std::string directory = askExportedDirectory(*opened);
+  // Even a single match can be outside the linked directory. Without a reply, it is the best guess.
+  const std::string directory = matches.empty() ? std::string() : askExportedDirectory(*opened);
+  if (!directory.empty() || matches.size() > 1) {
     std::erase_if(matches, [&](const std::filesystem::path& match) {
       struct stat parent{};
       return stat(match.parent_path().c_str(), &parent) != 0 ||
