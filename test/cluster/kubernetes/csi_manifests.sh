@@ -1,17 +1,16 @@
 # The Helm chart and the examples match the API schemas of the oldest and the newest supported Kubernetes, the chart
 # refuses bad values, the driver accepts the chart's arguments and configuration, and the Dockerfile passes hadolint.
-# Full only: it installs the validators, and builds Helm if the machine has none.
+# Full only: it installs the validators and Helm.
 # shellcheck source=test/lib/harness/csi.sh
 . "$ROOT/test/lib/harness/csi.sh"
+# shellcheck source=test/lib/harness/programs.sh
+. "$ROOT/test/lib/harness/programs.sh"
 chart=$ROOT/deploy/helm/trainfs-csi examples=$ROOT/deploy/examples
 
 validators=$WORK/venv/bin
 /usr/bin/python3 -m venv "$WORK/venv"
 "$validators/pip" install -q --no-deps --only-binary :all: -r "$ROOT/test/cluster/kubernetes/requirements.txt"
-if ! command -v helm >/dev/null; then
-  GOBIN=$validators go install helm.sh/helm/v4/cmd/helm@v4.3.2
-  PATH=$PATH:$validators
-fi
+need_program helm kubernetes-helm
 values=(-f "$examples/values.yaml" --set image.repository=trainfs-csi)
 render() { helm template test "$chart" --namespace trainfs --kube-version 1.25.0 "$@"; }
 validate() { "$validators/kubernetes-validate" --strict --quiet -k "$@"; } # VERSION FILE...

@@ -55,17 +55,3 @@ stop_managers() { for name in "${!managers[@]}"; do stop_manager "$name"; done; 
 at_exit+=(stop_managers)
 url_of() { echo "http://127.0.0.1:$(sed -n "s/.*serving $2 on port //p" "$WORK/$1.log")"; } # MANAGER "the web page"|metrics
 fetch() { curl --noproxy '*' --silent --show-error --max-time 30 "$@"; }
-
-# need_debian_program PROGRAM PACKAGE...: if it is missing, unpacks the first of those packages that exists.
-# Installing it would start a server. Call it before in_own_network.
-need_debian_program() {
-  local package
-  ! command -v "$1" >/dev/null || return 0
-  for package in "${@:2}"; do
-    apt-get download "$package" 2>/dev/null || continue
-    dpkg-deb -x "$package"_*.deb "$WORK/unpacked"
-    export PATH=$WORK/unpacked/usr/bin:$PATH
-    return
-  done
-  skip "$1 is not available"
-}

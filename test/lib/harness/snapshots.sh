@@ -2,6 +2,8 @@
 # shellcheck shell=bash disable=SC2154
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
+# shellcheck source=test/lib/harness/programs.sh
+. "$ROOT/test/lib/harness/programs.sh"
 export RESTIC_CACHE_DIR=$WORK/restic-cache TMPDIR=$WORK
 PATH=$build/tools/tfs:$build/src/mds:$PATH
 
@@ -34,28 +36,6 @@ fill_varied() {
     chown -h 1234:4321 mixed deep/symlink deep/er
     chmod 4751 mixed
   )
-}
-
-# need_program NAME PACKAGE: uses the one in PATH or in a cache. tools/deps puts restic there; the others are conda-forge's.
-need_program() {
-  local cache=/var/cache/trainfs/$2
-  ! is_usable "$1" || return 0
-  mkdir -p "${cache%/*}"
-  # Look only under the lock: a second `micromamba create` would remove what another test already uses.
-  {
-    flock 9
-    if [ ! -x "$cache/bin/$1" ]; then
-      command -v micromamba >/dev/null || skip "$1 is not installed, and neither is micromamba"
-      micromamba create -q -y -p "$cache" -c conda-forge "$2" >/dev/null 9>&- || skip "cannot get $2"
-    fi
-  } 9>"$cache.lock"
-  mkdir -p "$WORK/bin"
-  ln -s "$cache/bin/$1" "$WORK/bin/"
-  PATH=$WORK/bin:$PATH
-}
-is_usable() { # PROGRAM
-  command -v "$1" >/dev/null || return
-  [ "$1" != restic ] || [[ ! $(restic version) =~ ^restic\ 0\.1[0-6]\. ]]
 }
 
 policy=$WORK/backup.toml
