@@ -66,7 +66,7 @@ struct Task {
 }
 
 struct Progress {
-  objects @0 :UInt64;        # listed, or released by `reclaim`
+  objects @0 :UInt64;        # listed, or released by `reclaim`; for `probe`, the pages of origins read
   bytes @1 :UInt64;          # listed, transferred or released
   created @2 :UInt64;
   replaced @3 :UInt64;
@@ -74,7 +74,7 @@ struct Progress {
   conflicts @5 :UInt64;
   skipped @6 :UInt64;
   notes @7 :List(Text);      # at most 100 of 2 KiB each: conflicts, skipped keys, warnings
-  source @8 :Text;           # this and the following: results of `probe`
+  source @8 :Text;           # this and the following: results of `probe`. For `export`, see docs/design/buckets.md
   versioned @9 :Bool;
   exports @10 :Bool;         # the configuration allows exports, and the server honours conditional writes
 }
