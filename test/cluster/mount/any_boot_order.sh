@@ -75,8 +75,8 @@ echo "-- the OSS boots without the MDS; its waiting mount can be stopped"
 boot_host oss
 for unit in systemd-user-sessions trainfs-oss@oss0 trainfs-manager@manager; do expect_soon active state oss $unit; done
 until_true 60 says "not mounted yet" oss tfs client status
-on oss systemctl stop mnt-trainfs.mount
-expect "no trainfs file system is mounted" on oss tfs client status
+on oss systemctl stop mnt-trainfs.mount # systemd waits for mount(8), but not for its helper.
+expect_soon "no trainfs file system is mounted" on oss tfs client status
 on oss systemctl start --no-block mnt-trainfs.mount
 until_true 60 says "there is no user" oss journalctl -b -u trainfs-gateway@gateway
 on oss useradd late

@@ -58,7 +58,9 @@ elsewhere() { rm -f "$mnt/probe" && : >"$mnt/probe" && [ "$("$tfs" getstripe -i 
 known() { for _ in 1 2 3 4; do elsewhere || return 1; done; }
 
 inodes() { mount -o "remount,nr_inodes=$1" "$cluster/ost0"; }
-elsewhere && elsewhere && fail "an OST with room gets no files"
+# On XFS, the MDS learns of the two fillers one after the other.
+take_turns() { { elsewhere || elsewhere; } && for _ in 1 2 3; do ! elsewhere && elsewhere || return 1; done; }
+if on_xfs; then until_true 30 take_turns; else take_turns || fail "an OST with room gets no files"; fi
 if ! on_xfs; then # XFS has no fixed number of inodes.
   inodes $(($(stat -fc %c-%d "$cluster/ost0")))  # those in use
   until_true 30 known
