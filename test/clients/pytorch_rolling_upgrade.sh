@@ -37,5 +37,5 @@ train_during roll new mds0 mds1 mds2 ost0 ost1
 fails_with "$mnt supports only feature level 0" "$tfs" upgrade "$mnt"
 minicluster remount "$mnt"
 train_during "$tfs" upgrade "$mnt"
-levels_are 11/11 || fail "the level did not rise"
+until_true 60 levels_are "$newest"
 "$tfs" fsck "$mnt"

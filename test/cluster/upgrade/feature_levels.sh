@@ -49,7 +49,7 @@ until_true 60 "$tfs" upgrade --allow-down-osts "$source" &
 upgrade=$!
 until_true 60 "$tfs" mds transfer "$source"
 wait $upgrade
-until_true 60 levels_are "13/13 13/13"
+until_true 60 levels_are "$newest $newest"
 expect "trainfs is at feature level 13; the highest level is 13" "$tfs" upgrade "$mnt"
 "$tfs" upgrade --status --json "$mnt" | python3 -c '
 import json, sys
@@ -60,7 +60,7 @@ assert status["mdts"][1] == {"name": "trainfs-MDT0001", "floor": 13, "level": 13
 # The OST returns, a third MDT joins, and the level survives a crash.
 minicluster kill mdt1
 minicluster up --mdts 3 >/dev/null
-until_true 60 levels_are "13/13 13/13 13/13"
+until_true 60 levels_are "$newest $newest $newest"
 expect 0 counter "$mnt" write_behind.enabled
 set_write_behind 1 "$mnt"
 "$tfs" setstripe -c 2 -S 64K "$mnt/wide"

@@ -83,7 +83,7 @@ stop_load old0
 stop_load old1
 minicluster stop client0
 "$tfs" upgrade "$mnt"
-until_true 60 levels_are "13/13 13/13 13/13"
+until_true 60 levels_are "$newest $newest $newest"
 all_goes_on
 
 echo "-- old programs are refused"

@@ -101,7 +101,7 @@ step new mds0 mds1 mds2 mdt1 ost0 ost1 ost2 manager0
 fails_with "$other supports only feature level 7" "$tfs" upgrade "$mnt"
 hand_over "$build"
 until_true 60 "$tfs" upgrade "$mnt"
-until_true 60 levels_are "13/13 13/13"
+until_true 60 levels_are "$newest $newest"
 all_goes_on upgraded
 equals "$other/tree/.snapshots/kept" kept
 stop_loads

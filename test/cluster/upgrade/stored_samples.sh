@@ -155,7 +155,7 @@ has_its_contents
 # The idle session of the dead process would block a higher level for minutes.
 [ "$filled_at" -lt 12 ] || [[ $name != *-crashed.* ]] || "$tfs" clients evict "$(grep -Eom1 '[^ "]+:python3\[[0-9]+\]' <("$tfs" clients --json "$mnt"))" "$mnt"
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "13/13 13/13"
+until_true 60 levels_are "$newest $newest"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

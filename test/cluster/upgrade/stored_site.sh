@@ -66,7 +66,7 @@ charged_in_snapshots() {
 }
 [ "$(charged_in_snapshots)" -gt 0 ] || fail "the snapshots of the release are not charged"
 until_true 60 "$tfs" upgrade "$mnt"
-until_true 60 levels_are 13/13
+until_true 60 levels_are "$newest"
 is_uncharged() { [ "$(charged_in_snapshots)" = 0 ]; }
 until_true 60 is_uncharged
 second=$mnt/tree/.snapshots/second

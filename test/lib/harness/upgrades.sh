@@ -23,6 +23,8 @@ mount_source() {
   echo "$({ minicluster status || true; } | awk '$1 ~ /^mds/ { print $NF }' | paste -sd,):/trainfs"
 }
 
+# shellcheck disable=SC2034 # for the scripts
+newest=13/13 # for levels_are, after `tfs upgrade`
 # levels_are "FLOOR/LEVEL ...": of each MDT, in the order of their indexes.
 levels_are() {
   local found
