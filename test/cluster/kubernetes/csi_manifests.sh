@@ -3,8 +3,8 @@
 # Full only: it installs the validators and Helm.
 # shellcheck source=test/lib/harness/csi.sh
 . "$ROOT/test/lib/harness/csi.sh"
-# shellcheck source=test/lib/harness/programs.sh
-. "$ROOT/test/lib/harness/programs.sh"
+# shellcheck source=test/lib/harness/third_party.sh
+. "$ROOT/test/lib/harness/third_party.sh"
 chart=$ROOT/deploy/helm/trainfs-csi examples=$ROOT/deploy/examples
 
 validators=$WORK/venv/bin

@@ -8,8 +8,8 @@ cluster_without all # It starts its own managers, and expects the findings of it
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/upgrades.sh"
 . "$ROOT/test/lib/harness/keys.sh"
-# shellcheck source=test/lib/harness/programs.sh
-. "$ROOT/test/lib/harness/programs.sh"
+# shellcheck source=test/lib/harness/third_party.sh
+. "$ROOT/test/lib/harness/third_party.sh"
 need_debian_program prometheus-alertmanager prometheus-alertmanager
 in_own_network "$0"
 export no_proxy='*'

@@ -6,8 +6,8 @@
 cluster_without all # It starts its own managers, and expects the findings of its own shape.
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/replication.sh"
-# shellcheck source=test/lib/harness/programs.sh
-. "$ROOT/test/lib/harness/programs.sh"
+# shellcheck source=test/lib/harness/third_party.sh
+. "$ROOT/test/lib/harness/third_party.sh"
 need_debian_program promtool promtool prometheus
 shipped=$ROOT/packaging/monitoring
 mount_options=cache_dir=$WORK/cache,cache_size=64M

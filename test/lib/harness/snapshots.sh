@@ -2,8 +2,8 @@
 # shellcheck shell=bash disable=SC2154
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
-# shellcheck source=test/lib/harness/programs.sh
-. "$ROOT/test/lib/harness/programs.sh"
+# shellcheck source=test/lib/harness/third_party.sh
+. "$ROOT/test/lib/harness/third_party.sh"
 export RESTIC_CACHE_DIR=$WORK/restic-cache TMPDIR=$WORK
 PATH=$build/tools/tfs:$build/src/mds:$PATH
 
