@@ -101,3 +101,11 @@ says 22 "files refer to the bucket corpus, .* lacks 1 of the 1 key " bucket link
 [ -e "$data/README" ] || fail "a wrong url has removed a file"
 says 0 "removed 1 file" bucket unlink --drop --force corpus "$mnt"
 says 0 "1 file created" bucket link --merge "$data" corpus
+
+echo "-- the version of a deleted object shows that the url is right"
+"$tfs" snapshot create "$data" later
+says 0 "removed 1 file" bucket unlink --drop --force corpus "$mnt"
+"$tfs" clone "$data/.snapshots/later/b" "$data/b"
+put_object unrelated/c <(echo third)
+delete_object unrelated/b
+says 0 "1 file created" bucket link --merge "$data" corpus

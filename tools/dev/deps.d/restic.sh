@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Part of tools/deps: restic, for the tests of backups. That of Debian 12 is too old, so Debian 13's is unpacked into a
-# cache, where need_program in test/lib/harness/snapshots.sh finds it.
+# cache, where need_program in test/lib/harness/third_party.sh finds it.
 
 readonly RESTIC_CACHE=/var/cache/trainfs/restic RESTIC_RELEASE=trixie RESTIC_MINIMUM=0.17
 RESTIC=yes # whether this run wants it

@@ -78,11 +78,12 @@ struct ExportedName {
   std::string key;
   std::string path;  // of the name that has this key; empty: it is not in this tree
   bool isSameName = false;
+  int error = 0;  // the agent has not said which name it is
 };
 
 // Only administrators can ask which directory is linked. But the export of a clean file uploads
-// nothing, and returns the inode number of the directory with the exported name. Empty: it failed.
-std::string askExportedDirectory(int file) {
+// nothing, and returns the inode number of the directory with the exported name.
+Result<std::string> askExportedDirectory(int file) {
   constexpr int kWaitsMax = 30, kWaitMilliseconds = 1000;
   uint64_t task = 0;
   for (int waits = 0; waits < kWaitsMax; ++waits) {
@@ -92,10 +93,11 @@ std::string askExportedDirectory(int file) {
       submit.setTask(task);
       submit.setWaitMilliseconds(kWaitMilliseconds);
     });
-    if (reply.error() != EINPROGRESS) return reply.get().getProgress().getSource().cStr();
+    if (reply.error() == 0) return std::string(reply.get().getProgress().getSource().cStr());
+    if (reply.error() != EINPROGRESS) return Errno(reply.error());
     task = reply.get().getTask();
   }
-  return {};
+  return Errno(ETIMEDOUT);
 }
 
 // None unless the file has several names, and the bucket has its data.
@@ -128,15 +130,15 @@ std::optional<ExportedName> exportedNameOf(const std::string& path) {
   for (size_t slash = name.key.find('/'); slash != std::string::npos;
        slash = name.key.find('/', slash + 1))
     tryName(top / name.key.substr(slash + 1));
-  // Even a single match can be outside the linked directory. Without a reply, it is the best guess.
-  const std::string directory = matches.empty() ? std::string() : askExportedDirectory(*opened);
-  if (!directory.empty() || matches.size() > 1) {
-    std::erase_if(matches, [&](const std::filesystem::path& match) {
-      struct stat parent{};
-      return stat(match.parent_path().c_str(), &parent) != 0 ||
-             std::to_string(parent.st_ino) != directory;
-    });
-  }
+  if (matches.empty()) return name;
+  // Even a single match can be outside the linked directory.
+  const auto directory = askExportedDirectory(*opened);
+  name.error = directory.errnoOrZero();
+  std::erase_if(matches, [&](const std::filesystem::path& match) {
+    struct stat parent{};
+    return !directory || stat(match.parent_path().c_str(), &parent) != 0 ||
+           std::to_string(parent.st_ino) != *directory;
+  });
   if (!matches.empty()) name.path = matches.front();
   name.isSameName = name.path == real.native();
   return name;
@@ -152,7 +154,10 @@ void checkExportedNames(const std::string& start, bool hasHardLinks, Failures& f
                    type == DT_LNK ? "not exported: it is a symbolic link; replace it with a copy"
                                   : "not exported: it is not a regular file");
     } else if (const auto name = hasHardLinks ? exportedNameOf(reachable) : std::nullopt;
-               name && !name->isSameName) {
+               name && name->error != 0) {
+      failures.add(path, name->error,
+                   "cannot check which of its hard links has the object; export it again");
+    } else if (name && !name->isSameName) {
       failures.add(path, EMLINK,
                    fmt::format("not exported: it is a hard link to the file with the key '{}', and "
                                "a file has only one object; replace it with a copy made by cat",

@@ -17,16 +17,16 @@ const pingTimeout = 10 * time.Second
 // The files by which a probe judges a url.
 const sampledFilesMax = 16
 
-// sampleKeys returns the keys of some files that a refresh would remove if their objects were missing.
+// sampleOrigins returns the origins of some files that a refresh would remove if their objects were missing.
 // It has no timeout, because only a complete scan shows that there are none.
-func (r *Runner) sampleKeys(parent context.Context, t *Task) (sample []string, err error) {
+func (r *Runner) sampleOrigins(parent context.Context, t *Task) (sample []protocol.Origin, err error) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 	err = r.scan(ctx, t.Bucket, "all", func(files []protocol.File) {
 		t.update(func(p *protocol.Progress) { p.Objects++ }) // tfs waits while this grows
 		for _, file := range files {
 			if len(sample) < sampledFilesMax && !file.Sealed && !file.Dirty && file.Origin.ETag != "" {
-				sample = append(sample, file.Origin.Key)
+				sample = append(sample, file.Origin)
 			}
 		}
 		if len(sample) == sampledFilesMax {
@@ -61,7 +61,7 @@ func (r *Runner) checkNewSource(ctx context.Context, t *Task, bucket *store.Buck
 	if isLinked && isEmpty {
 		return refuse("has no objects")
 	}
-	sample, err := r.sampleKeys(ctx, t)
+	sample, err := r.sampleOrigins(ctx, t)
 	if err != nil || len(sample) == 0 {
 		return err
 	}
@@ -69,9 +69,12 @@ func (r *Runner) checkNewSource(ctx context.Context, t *Task, bucket *store.Buck
 		return refuse("has no objects")
 	}
 	var missing []string
-	for _, key := range sample {
-		if _, err := bucket.Head(ctx, t.Rank, key, ""); store.Is(err, store.Missing) {
-			missing = append(missing, key)
+	for _, origin := range sample {
+		if _, err := bucket.Head(ctx, t.Rank, origin.Key, ""); store.Is(err, store.Missing) {
+			// A deleted object whose version remains shows the right url too.
+			if origin.Version == "" || bucket.Check(ctx, t.Rank, objectOf(origin)) != nil {
+				missing = append(missing, origin.Key)
+			}
 		} else if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 
 const (
 	candidatesMax    = 100_000 // of one scan, which holds at most twice as many
+	scansPerRoundMax = 4
 	parallelReleases = 32
 	// Files that were restored or read more recently stay. The second applies when a restore lacks space.
 	spareFor, spareAtLeastFor = 30 * time.Second, 5 * time.Second
@@ -134,7 +135,8 @@ func (r *releaseRound) run(ctx context.Context) error {
 	}
 	r.failed = map[string]error{}
 	// If none of the coldest files can be released, as when their objects are gone, warmer ones follow.
-	for tried := (protocol.File{UsedSeconds: math.MinInt64}); r.files == 0 && len(r.failed) < len(r.buckets); {
+	tried := protocol.File{UsedSeconds: math.MinInt64}
+	for scans := 0; scans < scansPerRoundMax && r.files == 0 && len(r.failed) < len(r.buckets); scans++ {
 		candidates, err := r.coldest(ctx, tried)
 		if err != nil {
 			return err
@@ -167,6 +169,9 @@ func (r *releaseRound) coldest(ctx context.Context, tried protocol.File) ([]prot
 	}
 	now := time.Now()
 	for _, bucket := range r.buckets {
+		if r.failed[bucket.Name] != nil {
+			continue
+		}
 		err := r.scan(ctx, bucket.Name, "releasable", func(files []protocol.File) {
 			for _, file := range files {
 				// A time far in the future was set by a user, and must not pin the file.

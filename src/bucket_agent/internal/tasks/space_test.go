@@ -80,7 +80,7 @@ func TestASampleOutlastsASlowScan(t *testing.T) {
 			return protocol.Reply{Files: []protocol.File{{Origin: protocol.Origin{Key: "late", ETag: "etag"}}}}
 		}})
 		task, _ := readerTask()
-		if sample, err := runner.sampleKeys(t.Context(), task); err != nil || len(sample) != 1 || task.Snapshot().Objects == 0 {
+		if sample, err := runner.sampleOrigins(t.Context(), task); err != nil || len(sample) != 1 || task.Snapshot().Objects == 0 {
 			t.Errorf("got %v and %v, with the progress %v", sample, err, task.Snapshot())
 		}
 	})
