@@ -1,5 +1,6 @@
 # The packages pass lintian, and work in a minimal Debian: installation, upgrade under a reader, removal and purge.
 # Full only: it builds packages and downloads a Debian system.
+# Time limit: 1800 s
 # Alone: tools/package runs ninja in the build directory.
 # shellcheck source=test/packages/lib.sh
 . "$ROOT/test/packages/lib.sh"

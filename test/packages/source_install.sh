@@ -1,5 +1,6 @@
 # A fresh clone of the last commit installs into an empty prefix, and works without the clone.
 # Full only: it builds the programs again, from the compiler cache.
+# Time limit: 1800 s
 # shellcheck source=test/packages/lib.sh
 . "$ROOT/test/packages/lib.sh"
 [ -e "$ROOT/.git" ] || skip "the source tree is not a git checkout"

@@ -1,5 +1,6 @@
 # The tarball works from any directory of a minimal Debian 13, and can be upgraded under a reader and removed.
 # Full only: it builds the tarball and downloads a Debian system.
+# Time limit: 1800 s
 # Alone: tools/package runs ninja in the build directory.
 # shellcheck source=test/packages/lib.sh
 . "$ROOT/test/packages/lib.sh"
