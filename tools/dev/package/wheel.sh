@@ -19,7 +19,7 @@ build_wheel() {
   while read -r soname path; do
     [[ $soname =~ $HOST_LIBRARIES ]] || add_license "$(package_of "$path")" "$WORK/wheel-licenses"
   done < <(loaded_libraries "$library")
-  rm "$WORK"/wheel-licenses/libfuse*
+  rm -rf "$WORK"/wheel-licenses/{libfuse*,go} # The wheel has neither the mount nor the agent.
   tail -n +1 "$WORK"/wheel-licenses/* | sed "s,$WORK/wheel-licenses/,," >"$source/LICENSE.third-party"
 
   TRAINFS_LIBRARY=$library "$environment/bin/pip" wheel --no-deps --no-build-isolation --wheel-dir "$WORK/wheel" "$source"
