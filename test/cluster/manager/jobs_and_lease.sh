@@ -31,7 +31,9 @@ refused "from 1 to 100" "$tfs" rebalance --threshold 0.1 "$mnt"
 refused "exclude each other" "$tfs" rebalance --dry-run --cancel "$mnt"
 refused "there is no pool 'none'" "$tfs" rebalance --pool none "$mnt"
 refused "no rebalance is running" "$tfs" rebalance --cancel "$mnt"
-grep -q "OST0001 .*too empty" <("$tfs" rebalance --dry-run --threshold 10% "$mnt") || fail "the dry run sees no imbalance"
+# The MDS learns an OST's fill from its next lease renewal.
+dry_run_sees_imbalance() { grep -q "OST0001 .*too empty" <("$tfs" rebalance --dry-run --threshold 10% "$mnt"); }
+until_true 30 dry_run_sees_imbalance
 is_idle || fail "an idle manager has a session"
 
 "$tfs" set_param auto-rebalance=1 "$mnt" >/dev/null
