@@ -1,4 +1,5 @@
 #include "admin/health/key_health.h"
+#include "admin/output/counts.h"
 
 #include <spdlog/fmt/fmt.h>
 
@@ -76,10 +77,6 @@ std::string describeKeyEnd(int64_t end, int64_t now) {
   return fmt::format("in {}, at {}", formatDuration(left), utcText(end));
 }
 
-std::string countedNoun(size_t count, const char* noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
-
 // A client chooses its own name.
 std::string listKeyUsers(const std::vector<std::string>& names) {
   std::string text;
@@ -97,9 +94,8 @@ std::string describeKeyUsers(const KeyUsers& users) {
     (!peer->host.empty() && hosts.insert(peer->host).second ? names : further)
         .push_back(peer->describe());
   names.insert(names.end(), further.begin(), further.end());
-  return countedNoun(users.size(), "program") +
-         (hosts.empty() ? "" : " on " + countedNoun(hosts.size(), "node")) + ": " +
-         listKeyUsers(names);
+  return counted(users.size(), "program") +
+         (hosts.empty() ? "" : " on " + counted(hosts.size(), "node")) + ": " + listKeyUsers(names);
 }
 
 const char* lossWithoutKey(auth::Role role) {
@@ -179,7 +175,7 @@ DatedFinding describeRefusal(const std::string& source, const ListedKey* listed,
                end == 0 ? Severity::kNotice : severityOfKeyEnd(listed->key, now - end <= kKeyDay),
            .kind = "key_refused",
            .target = keyTargetOf(newest.role, newest.name),
-           .cause = fmt::format("MDT0000 refuses {} ({}): {}", countedNoun(hosts.size(), "node"),
+           .cause = fmt::format("MDT0000 refuses {} ({}): {}", counted(hosts.size(), "node"),
                                 listKeyUsers({hosts.begin(), hosts.end()}),
                                 newest.reason.substr(0, newest.reason.find(';'))),
            .effect = lossWithoutKey(newest.role),
@@ -208,7 +204,7 @@ void addBoundedFindings(std::vector<DatedFinding> dated, const std::string& sour
       {.severity = first.severity,
        .kind = first.kind,
        .target = "further keys",
-       .cause = countedNoun(rest.size(), "more key") + " with this finding: " + listKeyUsers(rest),
+       .cause = counted(rest.size(), "more key") + " with this finding: " + listKeyUsers(rest),
        .effect = "the programs that use a key are refused after its end",
        .remedy = fmt::format("see their times with: tfs key list {0}; and their users with: tfs "
                              "auth status --json {0}",

@@ -1,4 +1,5 @@
 #include "admin/health/replication.h"
+#include "admin/output/counts.h"
 
 #include <spdlog/fmt/fmt.h>
 
@@ -193,8 +194,8 @@ void ReplicationDiagnosis::checkScrub() {
   }
   if (corrupt == 0) return;
   add(Severity::kDegraded, "objects_corrupt",
-      fmt::format("the scrubber could not repair {} corrupt object{} on {}", corrupt,
-                  corrupt == 1 ? "" : "s", ostList(osts)),
+      fmt::format("the scrubber could not repair {} on {}", counted(corrupt, "corrupt object"),
+                  ostList(osts)),
       "reads of the corrupt blocks fail with EIO, unless another copy is intact",
       fmt::format("list the files: tfs scrub status {0}; remove or restore them; then check again: "
                   "tfs scrub start --wait {0}",

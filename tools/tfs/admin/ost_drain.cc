@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/output/counts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
@@ -43,8 +44,7 @@ struct Remainder {
   std::string describe() const {
     std::vector<std::string> parts;
     const auto add = [&](uint64_t count, const char* noun, const std::string& more) {
-      if (count != 0)
-        parts.push_back(fmt::format("{} {}{}{}", count, noun, count == 1 ? "" : "s", more));
+      if (count != 0) parts.push_back(counted(count, noun) + more);
     };
     add(use.files, "file", " (" + formatBytes(use.bytes) + ")");
     add(chains, "replicated chain", "");

@@ -8,6 +8,7 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
+#include "admin/output/counts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
@@ -18,10 +19,6 @@ namespace trainfs::tfs::bench {
 namespace {
 
 constexpr size_t kLinesPerKindMax = 5, kSlowestNodes = 3;
-
-std::string counted(size_t count, const char* thing) {
-  return fmt::format("{} {}{}", count, thing, count == 1 ? "" : "s");
-}
 
 std::string byteRateText(double rate) {
   return rate > 0 ? formatByteRate(rate) : "not measured";

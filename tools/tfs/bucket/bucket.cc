@@ -49,11 +49,13 @@ std::string checkBucketCommand(const BucketVerb& verb, const BucketWords& words,
 int runBucketVerb(std::string_view verb, const BucketWords& words, const BucketOptions& options) {
   using rpc::bucket::TaskKind;
   if (verb == "link") return linkBucket(words[0], words[1], options);
-  if (verb == "refresh") return refreshBucket(words, options);
-  if (verb == "status") return showBuckets(words, options);
-  if (verb == "unlink") return unlinkBucket(words, options);
   if (verb == "load") return transferTrees(TaskKind::RESTORE, words, options);
-  return transferTrees(verb == "release" ? TaskKind::RELEASE : TaskKind::EXPORT, words, options);
+  if (verb == "release") return transferTrees(TaskKind::RELEASE, words, options);
+  if (verb == "export") return transferTrees(TaskKind::EXPORT, words, options);
+  return withChosenBucket(words, [&](const BucketChoice& choice) {
+    if (verb == "refresh") return refreshBucket(choice, options);
+    return verb == "status" ? showBuckets(choice, options) : unlinkBucket(choice, options);
+  });
 }
 
 int runBucket(int argc, char** argv) {
@@ -75,14 +77,8 @@ int runBucket(int argc, char** argv) {
   words.erase(words.begin());
   if (const auto wrong = checkBucketCommand(*verb, words, parsed); !wrong.empty())
     return usageError(kBucketCommand, wrong);
-  return reportingFailures(kBucketCommand, [&] {
-    try {
-      return runBucketVerb(verb->name, words, options);
-    } catch (const Failure& error) {
-      if (*error.what() != '\0') throw;
-      return error.code;  // withOneSource() has reported it
-    }
-  });
+  return reportingFailures(kBucketCommand,
+                           [&] { return runBucketVerb(verb->name, words, options); });
 }
 
 constexpr const char* kBucketHelp = R"(Usage: tfs bucket link [--merge] DIR NAME

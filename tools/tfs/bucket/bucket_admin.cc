@@ -33,13 +33,6 @@ size_t fileSystemPartOf(const std::string& source) {
   return std::min(source.find('/', source.find(":/") + 2), source.size());
 }
 
-Mount onlyMountedFileSystem() {
-  Mount chosen;
-  const auto take = [&](const Mount& mount) { return chosen = mount, 0; };
-  if (const int code = withOneSource(kBucketCommand, {}, take); code != 0) throw Failure(code, "");
-  return chosen;
-}
-
 }  // namespace
 
 Mount fileSystemOfPath(const std::string& path) {
@@ -54,17 +47,16 @@ Mount fileSystemOfPath(const std::string& path) {
   return withPresentServers(*mount);
 }
 
-BucketChoice chooseBucket(const BucketWords& words) {
-  if (words.empty()) return {onlyMountedFileSystem()};
-  const std::string& word = words[0];
-  if (words.size() == 2) return {fileSystemOfPath(words[1]), word};
+int withChosenBucket(const BucketWords& words, const std::function<int(const BucketChoice&)>& use) {
+  const std::string word = words.empty() ? "" : words[0];
+  if (words.size() == 2) return use({fileSystemOfPath(words[1]), word});
   if (word.find('/') != std::string::npos || word == "." || word == "..")
-    return {.fileSystem = fileSystemOfPath(word), .path = word};
+    return use({.fileSystem = fileSystemOfPath(word), .path = word});
   // It may also be a directory here.
   if (std::error_code error;
       std::filesystem::is_directory(word, error) && mountOf(trainfsMounts(), word) != nullptr)
-    return {fileSystemOfPath(word), word, word};
-  return {onlyMountedFileSystem(), word};
+    return use({fileSystemOfPath(word), word, word});
+  return withOneSource(kBucketCommand, {}, [&](const Mount& mount) { return use({mount, word}); });
 }
 
 Failure unknownBucket(const std::string& name) {

@@ -9,11 +9,14 @@
 #include <vector>
 
 #include "admin/services/bucket_client.h"
-#include "tfs/bucket/bucket_commands.h"
 #include "tfs/volume/volume.h"
 #include "tree/failure.h"
 
 namespace trainfs::tfs {
+
+inline constexpr const char* kBucketCommand = "bucket";
+
+using BucketWords = std::vector<std::string>;
 
 // What the words of a command line select.
 struct BucketChoice {
@@ -21,8 +24,9 @@ struct BucketChoice {
   std::string name = {};  // of a bucket
   std::string path = {};  // on a mount, or HOST:/FSNAME/PATH
 };
-// See refreshBucket(). A word without a slash is a name, unless it is "." or "..".
-BucketChoice chooseBucket(const BucketWords& words);
+// `words` are DIR, or NAME and optionally a file system. A word without a slash is a name, unless
+// it is "." or "..". Returns the exit status.
+int withChosenBucket(const BucketWords& words, const std::function<int(const BucketChoice&)>& use);
 // Of a path on a mount, or of HOST:/FSNAME[/PATH].
 Mount fileSystemOfPath(const std::string& path);
 

@@ -2,13 +2,11 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "buckets.capnp.h"
+#include "tfs/bucket/bucket_admin.h"
 
 namespace trainfs::tfs {
-
-inline constexpr const char* kBucketCommand = "bucket";
 
 struct BucketOptions {
   bool json = false, quiet = false, verbose = false;
@@ -18,14 +16,11 @@ struct BucketOptions {
   bool forces = false;                     // load and unlink
 };
 
-using BucketWords = std::vector<std::string>;
-
 int linkBucket(const std::string& directory, const std::string& name, const BucketOptions& options);
-// `words` are DIR, or NAME and optionally a file system.
-int refreshBucket(const BucketWords& words, const BucketOptions& options);
-int unlinkBucket(const BucketWords& words, const BucketOptions& options);
-// The same, but they may also name only a file system.
-int showBuckets(const BucketWords& words, const BucketOptions& options);
+int refreshBucket(const BucketChoice& choice, const BucketOptions& options);
+int unlinkBucket(const BucketChoice& choice, const BucketOptions& options);
+// The choice may also be only a file system.
+int showBuckets(const BucketChoice& choice, const BucketOptions& options);
 
 // load, release and export.
 int transferTrees(rpc::bucket::TaskKind kind, const BucketWords& paths,

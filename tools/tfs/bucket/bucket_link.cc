@@ -9,14 +9,15 @@
 #include <thread>
 #include <utility>
 
+#include "admin/output/counts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/access/unmounted.h"
 #include "tfs/bucket/bucket_admin.h"
+#include "tfs/bucket/bucket_commands.h"
 #include "tfs/cli/command.h"
-#include "tfs/move/migration_report.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/protocol/changes.h"
 #include "tree/failure.h"
@@ -27,10 +28,6 @@ namespace {
 constexpr std::chrono::milliseconds kLinkTaskWait{250};
 constexpr std::chrono::seconds kBucketProbeTimeout{60};
 constexpr int kEarlierLinkDepthMax = 32;
-
-std::string countedBucketObjects(uint64_t count) {
-  return std::to_string(count) + (count == 1 ? " object" : " objects");
-}
 
 void printTaskNotes(rpc::bucket::Progress::Reader progress) {
   for (const auto note : progress.getNotes()) warning(kBucketCommand, note.cStr());
@@ -74,8 +71,8 @@ BucketReply runLinkTask(BucketAdmin& admin, rpc::bucket::TaskKind kind, const st
                     "the bucket '" + name + "' does not respond; see 'tfs bucket status'");
     if (!isProbe && !options.quiet)
       showProgress(
-          fmt::format("{} listed ({}), {} created", countedBucketObjects(progress.getObjects()),
-                      formatBytes(progress.getBytes()), countedFiles(progress.getCreated())));
+          fmt::format("{} listed ({}), {} created", counted(progress.getObjects(), "object"),
+                      formatBytes(progress.getBytes()), counted(progress.getCreated(), "file")));
   }
 }
 
@@ -101,8 +98,8 @@ int refreshLink(BucketAdmin& admin, const LinkedBucket& link, const BucketOption
                    {"notes", notes}});
   } else if (!options.quiet) {
     fmt::print("{} shows {}: {} ({}); {} created, {} replaced, {} removed", printable(directory),
-               printable(link.source), countedBucketObjects(done.getObjects()),
-               formatBytes(done.getBytes()), countedFiles(done.getCreated()), done.getReplaced(),
+               printable(link.source), counted(done.getObjects(), "object"),
+               formatBytes(done.getBytes()), counted(done.getCreated(), "file"), done.getReplaced(),
                done.getRemoved());
     if (done.getConflicts() != 0) fmt::print("; conflicts: {}", done.getConflicts());
     if (done.getSkipped() != 0) fmt::print("; skipped keys: {}", done.getSkipped());
@@ -260,8 +257,7 @@ int linkBucket(const std::string& directory, const std::string& name,
   }
 }
 
-int refreshBucket(const BucketWords& words, const BucketOptions& options) {
-  const BucketChoice choice = chooseBucket(words);
+int refreshBucket(const BucketChoice& choice, const BucketOptions& options) {
   BucketAdmin admin(choice.fileSystem);
   const BucketSurvey survey = admin.survey();
   const std::string name = admin.requireName(choice, survey);

@@ -8,13 +8,14 @@
 #include "admin/health/backup_health.h"
 #include "admin/health/bucket_health.h"
 #include "admin/health/health_report.h"
+#include "admin/output/counts.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/bucket/bucket_admin.h"
-#include "tfs/move/migration_report.h"
+#include "tfs/bucket/bucket_commands.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -55,7 +56,7 @@ void printBucketReport(const BucketReport& report) {
                                       activity.running, activity.failures));
   if (activity.blockedFiles != 0)
     printBucketRow("waiting", fmt::format("applications wait for {}, for up to {}",
-                                          countedFiles(activity.blockedFiles),
+                                          counted(activity.blockedFiles, "file"),
                                           formatDuration(activity.longestWaitSeconds)));
   if (!report.totals) return;
   const BucketTotals& totals = *report.totals;
@@ -125,8 +126,7 @@ void listDirtyFiles(BucketAdmin& admin, const std::string& name, bool json) {
 
 }  // namespace
 
-int showBuckets(const BucketWords& words, const BucketOptions& options) {
-  const BucketChoice choice = chooseBucket(words);
+int showBuckets(const BucketChoice& choice, const BucketOptions& options) {
   BucketAdmin admin(choice.fileSystem);
   BucketSurvey survey = admin.survey(true);
   auto failedNewExports = survey.buckets.extract("");  // not a bucket; only a finding shows them

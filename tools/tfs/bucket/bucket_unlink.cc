@@ -7,13 +7,14 @@
 
 #include "admin/cluster/cluster.h"
 #include "admin/cluster/parallel.h"
+#include "admin/output/counts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/bucket/bucket_admin.h"
+#include "tfs/bucket/bucket_commands.h"
 #include "tfs/bucket/transfer.h"
-#include "tfs/move/migration_report.h"
 #include "tfs/move/space_need.h"
 
 namespace trainfs::tfs {
@@ -44,7 +45,7 @@ class Unlinker {
     if (before.dirtyFiles != 0)
       warning(kBucketCommand, fmt::format("changes that were not exported stay only here: {} from "
                                           "the bucket, and any new or renamed files",
-                                          countedFiles(before.dirtyFiles)));
+                                          counted(before.dirtyFiles, "file")));
     else if (isLinked && !options_.quiet)
       warning(kBucketCommand, "any new or renamed files that were not exported stay only here");
     if (inSnapshots_ != 0)
@@ -96,9 +97,9 @@ class Unlinker {
         directory_.empty() ? fmt::format(
                                  "the linked directory is no longer known, and --drop would remove "
                                  "{} anywhere in the file system",
-                                 countedFiles(count))
+                                 counted(count, "file"))
                            : fmt::format("--drop would also remove {} outside the linked directory",
-                                         countedFiles(count));
+                                         counted(count, "file"));
     throw Failure(EBUSY, risk +
                              ", so nothing was changed; keep such files with 'tfs bucket load', or "
                              "add --force to remove them");
@@ -108,7 +109,7 @@ class Unlinker {
     if (options_.drops) return admitDrop();
     if (!options_.loads)
       refuse(fmt::format("the data of {} ({}), {} of them in snapshots, is only in the bucket",
-                         countedFiles(totals.releasedFiles), formatBytes(totals.releasedBytes),
+                         counted(totals.releasedFiles, "file"), formatBytes(totals.releasedBytes),
                          totals.sealedReleasedFiles));
     admin_.requireAgent(name_);
     transfer_.plan(totals.releasedFiles, totals.releasedBytes);
@@ -168,7 +169,7 @@ class Unlinker {
       else if (error.code != ENOENT)
         failures_.add(admin_.shownPathOf({removable[i].getInode()}), error.code, error.message);
     }
-    if (!options_.quiet && dropped_ != 0) showProgress("removed " + countedFiles(dropped_));
+    if (!options_.quiet && dropped_ != 0) showProgress("removed " + counted(dropped_, "file"));
   }
 
   // ENOENT: it has no name, and exists only while a program keeps it open.
@@ -229,9 +230,9 @@ class Unlinker {
                         printable(name_));
     fmt::print("unlinked {}", printable(name_));
     if (options_.loads)
-      fmt::print("; loaded {} ({})", countedFiles(transfer_.doneFiles()),
+      fmt::print("; loaded {} ({})", counted(transfer_.doneFiles(), "file"),
                  formatBytes(transfer_.doneBytes()));
-    if (options_.drops) fmt::print("; removed {}", countedFiles(dropped_));
+    if (options_.drops) fmt::print("; removed {}", counted(dropped_, "file"));
     std::puts("");
   }
 
@@ -247,8 +248,7 @@ class Unlinker {
 
 }  // namespace
 
-int unlinkBucket(const BucketWords& words, const BucketOptions& options) {
-  const BucketChoice choice = chooseBucket(words);
+int unlinkBucket(const BucketChoice& choice, const BucketOptions& options) {
   BucketAdmin admin(choice.fileSystem);
   const BucketSurvey survey = admin.survey();
   const std::string name = admin.requireName(choice, survey);

@@ -8,12 +8,12 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
+#include "admin/output/counts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/move/file_set.h"
-#include "tfs/move/migration_report.h"
 #include "tfs/move/space_need.h"
 #include "tree/layout_xattr.h"
 #include "tree/tree_walk.h"
@@ -69,7 +69,7 @@ void checkStillLoaded(const FileSet& set, Failures& failures) {
            nullptr);
   if (released != 0)
     failures.add(set.paths().size() == 1 ? set.paths().front() : set.mount().point, ENOSPC,
-                 "it does not fit: the agents have released " + countedFiles(released) +
+                 "it does not fit: the agents have released " + counted(released, "file") +
                      " again; see 'tfs df'");
 }
 
@@ -245,7 +245,7 @@ void BucketTransfer::showBar() const {
   const uint64_t partial = tasks_.partialBytes();
   const double share = std::min(1.0, static_cast<double>(endedBytes_ + partial) / plannedBytes_);
   showProgress(fmt::format("{} {}/{}{}", progressBar(share), endedFiles_,
-                           countedFiles(plannedFiles_),
+                           counted(plannedFiles_, "file"),
                            progressRate(share, doneBytes_ + partial, seconds())));
 }
 
@@ -264,7 +264,7 @@ void BucketTransfer::printSummary() const {
   const char* verb = kind_ == rpc::bucket::TaskKind::RESTORE   ? "loaded"
                      : kind_ == rpc::bucket::TaskKind::RELEASE ? "released"
                                                                : "exported";
-  fmt::print("{} {} ({})", verb, countedFiles(doneFiles_), formatBytes(doneBytes_));
+  fmt::print("{} {} ({})", verb, counted(doneFiles_, "file"), formatBytes(doneBytes_));
   if (skippedFiles_ != 0) fmt::print(", nothing to do for {}", skippedFiles_);
   if (localFiles_ != 0) fmt::print(", {} not in a bucket", localFiles_);
   if (failures_.count() != 0) fmt::print(", {} failed", failures_.count());

@@ -12,6 +12,7 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/health/health_report.h"
+#include "admin/output/counts.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -62,7 +63,7 @@ std::string uncheckedText(const Examination& exam) {
 
 std::string verdictOf(const Examination& exam) {
   const auto problems = std::ranges::count_if(exam.findings, &DoctorFinding::isProblem);
-  if (problems != 0) return fmt::format("{} problem{}", problems, problems == 1 ? "" : "s");
+  if (problems != 0) return counted(problems, "problem");
   const auto open = std::ranges::count_if(
       exam.checks, [](const DoctorCheck& check) { return !check.wasRun || !check.gaps.empty(); });
   if (open == 0) return "no problems found";

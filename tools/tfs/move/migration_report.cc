@@ -3,6 +3,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "admin/output/counts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
@@ -16,21 +17,18 @@ double fractionOf(uint64_t part, uint64_t whole) {
 
 }  // namespace
 
-std::string countedFiles(uint64_t count) {
-  return std::to_string(count) + (count == 1 ? " file" : " files");
-}
-
 std::string progressBar(const MigrationTotals& totals, uint64_t doneBytes) {
   const double done = totals.plannedBytes != 0
                           ? fractionOf(doneBytes, totals.plannedBytes)
                           : fractionOf(totals.movedFiles + totals.failures, totals.plannedFiles);
   return progressBar(done) + " " + std::to_string(totals.movedFiles) + "/" +
-         countedFiles(totals.plannedFiles) + progressRate(done, doneBytes, totals.seconds);
+         counted(totals.plannedFiles, "file") + progressRate(done, doneBytes, totals.seconds);
 }
 
 std::string summaryText(const MigrationTotals& totals) {
-  std::string text = (totals.dryRun ? "would move " : "moved ") + countedFiles(totals.movedFiles) +
-                     " (" + formatBytes(totals.copiedBytes) + ")";
+  std::string text = (totals.dryRun ? "would move " : "moved ") +
+                     counted(totals.movedFiles, "file") + " (" + formatBytes(totals.copiedBytes) +
+                     ")";
   if (totals.skippedFiles != 0)
     text += ", " + std::to_string(totals.skippedFiles) + " already in place";
   if (totals.releasedFiles != 0)

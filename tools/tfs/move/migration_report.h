@@ -15,8 +15,6 @@ struct MigrationTotals {
   uint64_t releasedFiles = 0;  // in trees; they are passed over
 };
 
-std::string countedFiles(uint64_t count);  // "1 file"
-
 // `doneBytes` is the part of plannedBytes that has been dealt with.
 std::string progressBar(const MigrationTotals& totals, uint64_t doneBytes);
 std::string summaryText(const MigrationTotals& totals);
