@@ -265,7 +265,10 @@ void ActivityMeter::describeFile(activity::FileUse& file) {
 }
 
 std::string ActivityMeter::facts(Clock::time_point now) {
-  if (now - factsAt_ < kFactsSpacing) return {};
+  if (now - factsAt_ < kFactsSpacing) {
+    schedule(false);  // If the mount becomes idle now, no other report would carry them.
+    return {};
+  }
   factsAt_ = now;
   std::string text = hooks_.facts();
   appendHostValue(text, "memory_cache.bytes", statistics_.memoryCacheBytes);

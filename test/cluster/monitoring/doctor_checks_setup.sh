@@ -18,8 +18,14 @@ await_healthy
 mkdir "$TRAINFS_KEY_DIR"
 cp "$TRAINFS_KEY" "$TRAINFS_KEY_DIR/copied.toml"
 printf 'movers = 3\nalert-webhook = [\n  "https://hooks.example/hidden",\n]\n' >"$TRAINFS_KEY_DIR/manager.toml"
-status=0
-"$tfs" doctor --duration 2 --json --bundle "$WORK/bundle.tar.gz" "$mnt" >"$WORK/report" || status=$?
+# A mount learns its clock's offset from the reply to one activity report, and sends it with the next.
+doctor_sees_clock_of_mount() {
+  rm -f "$WORK/bundle.tar.gz"
+  status=0
+  "$tfs" doctor --duration 2 --json --bundle "$WORK/bundle.tar.gz" "$mnt" >"$WORK/report" || status=$?
+  holds "any(f['kind'] == 'clock_skew' and f['target'].startswith('the mount') for f in j['findings'])" cat "$WORK/report"
+}
+until_true 60 doctor_sees_clock_of_mount
 [ $status = 1 ] || fail "exit status $status"
 report() { require "$1" cat "$WORK/report"; }
 report "sorted(f['target'][:7] for f in j['findings'] if f['kind'] == 'clock_skew' and ' s ahead' in f['summary']) == ['the OSS', 'the mou']"
