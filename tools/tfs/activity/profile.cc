@@ -30,7 +30,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr uint64_t kProfileSecondsMax = 365 * 86400;
-constexpr std::chrono::milliseconds kLastReportMargin{400}, kLastViewTimeout{20'000};
+// A busy node or MDS delays reports, and nothing tells the profile that one is missing.
+constexpr std::chrono::milliseconds kLastReportMargin{1400};
+constexpr std::chrono::milliseconds kLastViewTimeout{20'000};
 constexpr int kExitCannotRun = 126, kExitNotFound = 127;  // as in a shell
 
 struct ProfileRequest {
