@@ -111,6 +111,11 @@ formats_newest_level() {
     grep -q -e --write-behind <("${TRAINFS_BUILD:-$build}/tools/mkfs.trainfs" --help)
 }
 active_mdts() { [ "$("$tfs" mdts "$1" | grep -c ' ACTIVE')" -ge "$2" ]; } # MOUNT AT_LEAST
+# await_osts_of_mdt1 INDEX...: an OSS learns of a further MDT only with a lease renewal.
+await_osts_of_mdt1() {
+  local index
+  for index in "$@"; do until_true 60 grep -q "serving trainfs-OST.* of MDT0001" "$cluster/log/ost$index.log"; done
+}
 
 # keep_in_memory DIRECTORY: creates it, as a tmpfs if clusters have that property. On a disk, the syncs of one test delay
 # the servers of all others.

@@ -10,8 +10,12 @@ start_cluster 2 "$mnt"
 for i in $(seq 20); do head -c 200000 /dev/zero >"$mnt/$i"; done
 : >"$mnt/empty"
 rm "$mnt/1"
-"$tfs" fsck "$mnt" | tee "$WORK/out"
-grep -q "^trainfs-MDT0000: 38 objects, 0 problems$" "$WORK/out" || fail "not 38 sound objects"
+# Write-behind may still have the last reports and the unlink in its queue.
+has_38_sound_objects() {
+  "$tfs" fsck "$mnt" >"$WORK/out" || fail "fsck has failed: $(cat "$WORK/out")"
+  grep -q "^trainfs-MDT0000: 38 objects, 0 problems$" "$WORK/out"
+}
+until_true 60 has_38_sound_objects
 
 # Metadata is mended first, and found sound afterwards; there is nothing to mend here.
 "$tfs" fsck --repair "$mnt" >"$WORK/out" || fail "it cannot repair: $(cat "$WORK/out")"

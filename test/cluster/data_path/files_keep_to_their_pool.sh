@@ -4,6 +4,7 @@
 cluster_without copies layout keys # It reads the one OST of a file from getstripe, and checks the rule for root without keys.
 up_options=(--mdts 2)
 start_cluster 4
+await_osts_of_mdt1 0 1 2 3
 
 refused() { # refused WORDS COMMAND...
   local words=$1 said

@@ -5,6 +5,7 @@ cluster_without copies layout # It expects the default layout of Lustre.
 short_form_without mds-replicas manager # More servers would slow the fast run down.
 up_options=(--mdts 2)
 start_cluster 2
+await_osts_of_mdt1 0 1
 cd "$mnt"
 at_exit+=("cd /")
 

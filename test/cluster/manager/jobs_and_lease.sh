@@ -20,7 +20,7 @@ refused "is not a file system name" "$manager" --check-config --source=127.0.0.1
 small_osts 64 0 1
 up_options=(--feature-level 4)
 start_cluster --manager 1
-grep -q "waiting for feature level 5" "$cluster/log/manager0.log" || fail "the manager does not wait"
+until_true 60 grep -q "waiting for feature level 5" "$cluster/log/manager0.log"
 refused "tfs upgrade" "$tfs" rebalance "$mnt"
 write_files "$mnt/data" 80 256
 minicluster add
