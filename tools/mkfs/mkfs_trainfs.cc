@@ -35,6 +35,7 @@
 #include "striping/placement.h"
 #include "trainfs/base/config.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
 #include "trainfs/process/target.h"
 
 namespace trainfs {
@@ -560,5 +561,6 @@ int run(const Request& request) {
 }  // namespace trainfs
 
 int main(int argc, char** argv) {
+  trainfs::startLogging("mkfs.trainfs", "warning");
   return trainfs::run(trainfs::parse(argc, argv));
 }

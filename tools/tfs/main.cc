@@ -17,6 +17,7 @@
 #include "tfs/doctor/doctor.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/snapshot/snapshot_commands.h"
+#include "trainfs/base/logging.h"
 
 using namespace trainfs::tfs;
 
@@ -153,6 +154,7 @@ int run(std::vector<char*> words) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  trainfs::startLogging("tfs", "warning");
   escapeTerminalOutput();
   setvbuf(stdout, nullptr, _IOLBF, 0);
   int result = run({argv, argv + argc});

@@ -161,7 +161,7 @@ struct Volume::State {
 };
 
 Volume::Volume(const Mount& fileSystem) : state_(std::make_unique<State>()) {
-  // The client would log to standard output. Its failures reach the caller as errors.
+  // The client's failures reach the caller as errors, so its log would only repeat them.
   spdlog::set_level(spdlog::level::off);
   state_->actor = {std::make_shared<library::Connection>(volumeOptions(fileSystem)),
                    volumeIdentity(fileSystem)};
