@@ -19,8 +19,10 @@ def used():
     with open("calls", "rb") as calls, open(f"/proc/{client}/stat") as stat:
         return int.from_bytes(calls.read(), sys.byteorder), int(stat.read().split()[9])
 
-def check(what, work):
-    for _ in range(3):  # a thread may have its first request late
+def check(what, work, pool_pages=0):
+    """A pool is still warming up while it has touched fewer than `pool_pages` pages."""
+    tries = 3  # a thread may have its first request late
+    while tries:
         before = used()
         for round in range(ROUNDS):
             work(round % 64 * len(memory))
@@ -28,6 +30,8 @@ def check(what, work):
         print(f"{ROUNDS} times {what}: {calls} calls of the heap, {faults} page faults")
         if max(calls, faults) < ROUNDS / 10:
             return
+        pool_pages -= faults
+        tries -= calls >= ROUNDS / 10 or pool_pages < 0
     sys.exit(1)
 
 assert used()[0] > 0, "nothing is counted"
@@ -36,7 +40,8 @@ reader = os.open(path, os.O_RDONLY)
 os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_RANDOM)
 check("read", lambda offset: (os.preadv(reader, [memory], offset), os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_DONTNEED)))
 writer = os.open(path, os.O_WRONLY)
-check("write", lambda offset: os.pwritev(writer, [memory], offset))
+# Write-behind takes more buffers whenever the OSSs fall further behind than before, up to a grant of 32 MiB for each stripe.
+check("write", lambda offset: os.pwritev(writer, [memory], offset), pool_pages=2 * (32 << 20) // mmap.PAGESIZE)
 PYTHON
 }
 both_transports body
