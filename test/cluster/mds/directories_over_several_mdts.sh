@@ -27,6 +27,11 @@ spread() { for each in "$other"/spread?"$1"; do mdts "$each"; done; }
 expect "0 1 2" echo $(spread "" | sort)
 expect "$(spread "")" spread /below
 rm -r "$mnt"/spread?
+# In a burst, some mkdir meets a cross-MDT transaction that has not ended, and tries again. It keeps its turn.
+mkdir -p "$mnt"/burst{1..60}/below
+count_by_mdt() { "$tfs" getdirstripe -m "$other"/burst* | sort | uniq -c | awk '{print $1}' | xargs; }
+expect "20 20 20" count_by_mdt
+rm -r "$mnt"/burst*
 
 # What is used is counted on all of them.
 "$tfs" setquota -u 12345 -I 100 "$mnt"

@@ -152,6 +152,16 @@ void limitAccessTimes(AccessedOp& op, Time now) {
     if (file.time.seconds > now.seconds + kAheadSecondsMax) file.time = now;
 }
 
+bool makesTopDirectory(const Operation& op) {
+  const auto* create = std::get_if<CreateOp>(&op);
+  return create != nullptr && S_ISDIR(create->mode) && create->parent == kRootInode;
+}
+
+bool isServing(const MdtTable& mdts, uint16_t mdt) {
+  return std::ranges::any_of(
+      mdts.addresses(), [mdt](const MdtAddress& each) { return each.index == mdt && each.active; });
+}
+
 }  // namespace
 
 kj::Promise<void> Operations::execute(std::shared_ptr<Session> session, ChangeRequest request,
@@ -168,7 +178,12 @@ kj::Promise<void> Operations::insist(std::shared_ptr<Session> session, ChangeReq
   auto queue = parts_.names.hold();
   if (auto directory = jointDirectory(request); directory != kNoInode) queue.name(directory, {});
   if (!queue.isFirst()) co_await queue.untilFirst();
+  // A new directory takes one turn of the MDTs' round-robin, however many attempts it needs.
+  const bool takesTurn =
+      makesTopDirectory(request.op) && request.mdt == kAnyMdt &&
+      certainError(*parts_.store.snapshot(), request.op, [](InodeId) { return true; }) == 0;
   for (auto delay = kPlanAnewDelayLeast;; delay = std::min(2 * delay, kPlanAnewDelayMost)) {
+    if (takesTurn && !isServing(parts_.mdts, request.mdt)) request.mdt = parts_.mdts.next();
     co_await attempt(session, request, reply);
     if (reply.error != kPlanAnew) co_return;
     reply = {};
@@ -179,9 +194,8 @@ kj::Promise<void> Operations::insist(std::shared_ptr<Session> session, ChangeReq
 InodeId Operations::jointDirectory(const ChangeRequest& request) const {
   auto entries = entriesOf(request.op);
   if (entries.empty()) return kNoInode;
-  auto* create = std::get_if<CreateOp>(&request.op);
-  bool mayBePlaced = create != nullptr && S_ISDIR(create->mode) && create->parent == kRootInode;
-  bool joint = mayBePlaced || parts_.coordinator.concerns(request.op, request.mdt);
+  bool joint =
+      makesTopDirectory(request.op) || parts_.coordinator.concerns(request.op, request.mdt);
   return joint ? entries.front().directory : kNoInode;
 }
 
@@ -366,8 +380,7 @@ int Operations::submit(const Session& session, ChangeRequest& request, Submitted
   submitted.writing = submitted.opens && create->writing;
   submitted.makesDirectory = create != nullptr && S_ISDIR(create->mode);
   bool cuts = cutsObjects(request.op);
-  bool ofRoot = submitted.makesDirectory && create->parent == kRootInode;
-  if (ofRoot && request.mdt == kAnyMdt) request.mdt = parts_.mdts.next();
+  if (makesTopDirectory(request.op) && request.mdt == kAnyMdt) request.mdt = parts_.mdts.next();
   bool joint =
       parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, session);
   bool another = !joint && request.meant != kNoInode &&
