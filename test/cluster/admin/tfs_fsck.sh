@@ -11,11 +11,11 @@ for i in $(seq 20); do head -c 200000 /dev/zero >"$mnt/$i"; done
 : >"$mnt/empty"
 rm "$mnt/1"
 # Write-behind may still have the last reports and the unlink in its queue.
-has_38_sound_objects() {
+has_38_consistent_objects() {
   "$tfs" fsck "$mnt" >"$WORK/out" || fail "fsck has failed: $(cat "$WORK/out")"
   grep -q "^trainfs-MDT0000: 38 objects, 0 problems$" "$WORK/out"
 }
-until_true 60 has_38_sound_objects
+until_true 60 has_38_consistent_objects
 
 # Metadata is mended first, and found sound afterwards; there is nothing to mend here.
 "$tfs" fsck --repair "$mnt" >"$WORK/out" || fail "it cannot repair: $(cat "$WORK/out")"

@@ -66,6 +66,6 @@ refused 13 "cannot check: .*access denied" user_tfs health "$source"
 # What tfs logs while its key file changes stays out of its JSON.
 install -m 600 "$TRAINFS_KEY" changing.key
 TRAINFS_KEY=$PWD/changing.key "$tfs" profile --json --fs "$source" -- timeout 60 sh -c '
-  echo damaged >changing.key
+  echo corrupt >changing.key
   until grep -q "until a usable key is installed" profile.json profile.errors; do sleep 0.1; done' >profile.json 2>profile.errors
 python3 -m json.tool profile.json >/dev/null || fail "not JSON: $(cat profile.json)"
