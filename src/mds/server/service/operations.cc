@@ -380,7 +380,6 @@ int Operations::submit(const Session& session, ChangeRequest& request, Submitted
   submitted.writing = submitted.opens && create->writing;
   submitted.makesDirectory = create != nullptr && S_ISDIR(create->mode);
   bool cuts = cutsObjects(request.op);
-  if (makesTopDirectory(request.op) && request.mdt == kAnyMdt) request.mdt = parts_.mdts.next();
   bool joint =
       parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, session);
   bool another = !joint && request.meant != kNoInode &&
