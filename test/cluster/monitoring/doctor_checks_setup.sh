@@ -26,7 +26,7 @@ doctor_sees_clock_of_mount() {
   holds "any(f['kind'] == 'clock_skew' and f['target'].startswith('the mount') for f in j['findings'])" cat "$WORK/report"
 }
 until_true 60 doctor_sees_clock_of_mount
-[ $status = 1 ] || fail "exit status $status"
+[ "$status" = 1 ] || fail "exit status $status"
 report() { require "$1" cat "$WORK/report"; }
 report "sorted(f['target'][:7] for f in j['findings'] if f['kind'] == 'clock_skew' and ' s ahead' in f['summary']) == ['the OSS', 'the mou']"
 report "'mdt_not_redundant' in {f['kind'] for f in j['advice']}"
