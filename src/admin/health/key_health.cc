@@ -1,5 +1,4 @@
 #include "admin/health/key_health.h"
-#include "admin/output/counts.h"
 
 #include <spdlog/fmt/fmt.h>
 
@@ -12,6 +11,7 @@
 
 #include "admin/cluster/key_choice.h"
 #include "admin/health/backup_health.h"
+#include "admin/output/counts.h"
 #include "admin/output/durations.h"
 #include "admin/output/plain_text.h"
 

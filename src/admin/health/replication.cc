@@ -1,5 +1,4 @@
 #include "admin/health/replication.h"
-#include "admin/output/counts.h"
 
 #include <spdlog/fmt/fmt.h>
 
@@ -8,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/output/counts.h"
 #include "admin/output/durations.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
