@@ -31,7 +31,8 @@ def check(what, work, pool_pages=0):
         if max(calls, faults) < ROUNDS / 10:
             return
         pool_pages -= faults
-        tries -= calls >= ROUNDS / 10 or pool_pages < 0
+        if calls >= ROUNDS / 10 or pool_pages < 0:
+            tries -= 1
     sys.exit(1)
 
 assert used()[0] > 0, "nothing is counted"
