@@ -70,12 +70,15 @@ kj::Promise<void> LightSession::restart(client::RecordFile& records) {
       .epoch = epoch_,
       .keyId = options_.keyring ? options_.keyring->credential()->key.id : 0,
       .trustedUntilNanoseconds = std::chrono::nanoseconds(leaseEnd_.time_since_epoch()).count()};
+  // The records of a mount have the UUID, so its successor need not ask every server for it.
+  const std::string uuid = session_->servers().uuid();
   session_ = nullptr;
   dropCache();
   activeOsts_.clear();
   routes_ = {};
   options_.records = &records;
   connect();
+  session_->servers().expectUuid(uuid);
   session_->inherit({&records, record});
   for (const uint64_t before = openings_; openings_ == before;) co_await changed_.wait();
 }
