@@ -42,7 +42,8 @@ from name_space import History, Unexplained  # noqa: E402
 from tree_view import want_mdt  # noqa: E402
 
 WINDOW_SECONDS = 5
-END_SECONDS = 200  # for a window to end after its time, with whatever is killed under way
+TIME_FACTOR = int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))  # higher on sanitized daemons
+END_SECONDS = 200 * TIME_FACTOR  # for a window to end after its time, with whatever is killed under way
 PROCESSES = multiprocessing.get_context("spawn")  # nothing that is open here is theirs
 
 

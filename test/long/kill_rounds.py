@@ -31,9 +31,10 @@ import shapes  # noqa: E402
 from tree_view import CLIENT_IS_DEAD  # noqa: E402
 
 PROGRAMS = ("git", "sqlite", "build", "tar", "rsync", "fio")
-END_SECONDS = 240     # for all that runs in a round to end, once everything serves again
-CLIENT_END_SECONDS = 60  # for what ran on a mount whose client is dead
-ROUND_SECONDS = 1200  # for whatever else may hang
+TIME_FACTOR = int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))  # higher on sanitized daemons
+END_SECONDS = 240 * TIME_FACTOR  # for all that runs in a round to end, once everything serves again
+CLIENT_END_SECONDS = 60 * TIME_FACTOR  # for what ran on a mount whose client is dead
+ROUND_SECONDS = 1200 * TIME_FACTOR  # for whatever else may hang
 KILL_AFTER_SECONDS = (0.1, 6.0)
 DOWN_SECONDS = (0.0, 3.0)  # how long the victim stays down
 LEDGERS = 3

@@ -50,7 +50,8 @@ from outages import Outages  # noqa: E402
 from random_steps import RandomSteps  # noqa: E402
 from tree_view import View  # noqa: E402
 
-HANG_SECONDS = 200  # for one step, with whatever is killed under way
+TIME_FACTOR = int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))  # higher on sanitized daemons
+HANG_SECONDS = 200 * TIME_FACTOR  # for one step, with whatever is killed under way
 HISTORY_EVERY, HISTORY_SECONDS = 5, 15  # rounds
 SHRINK_TRIES = 2  # some differences are a matter of moments
 MEMORY = "/dev/shm"
