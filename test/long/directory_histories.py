@@ -35,15 +35,14 @@ import traceback
 
 sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
                 for folder in ("harness", "model", "preload")]
-from clusters import ROOT, Broken, Cluster, Killer, add_options  # noqa: E402
+from clusters import ROOT, TIME_FACTOR, Broken, Cluster, Killer, add_options  # noqa: E402
 from linear_order import Undecided  # noqa: E402
 from name_calls import TOPS, Wrong, serve  # noqa: E402
 from name_space import History, Unexplained  # noqa: E402
 from tree_view import want_mdt  # noqa: E402
 
 WINDOW_SECONDS = 5
-TIME_FACTOR = int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))  # higher on sanitized daemons
-END_SECONDS = 200 * TIME_FACTOR  # for a window to end after its time, with whatever is killed under way
+END_SECONDS = 200 * TIME_FACTOR  # how long a window may overrun, including the recovery from kills
 PROCESSES = multiprocessing.get_context("spawn")  # nothing that is open here is theirs
 
 

@@ -28,10 +28,10 @@ ROOT = os.path.realpath(os.environ["ROOT"])
 sys.path[:0] = [f"{ROOT}/test/lib/{folder}"
                 for folder in ("harness", "model", "preload")]
 import shapes  # noqa: E402
+from clusters import TIME_FACTOR  # noqa: E402
 from tree_view import CLIENT_IS_DEAD  # noqa: E402
 
 PROGRAMS = ("git", "sqlite", "build", "tar", "rsync", "fio")
-TIME_FACTOR = int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))  # higher on sanitized daemons
 END_SECONDS = 240 * TIME_FACTOR  # for all that runs in a round to end, once everything serves again
 CLIENT_END_SECONDS = 60 * TIME_FACTOR  # for what ran on a mount whose client is dead
 ROUND_SECONDS = 1200 * TIME_FACTOR  # for whatever else may hang

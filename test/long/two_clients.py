@@ -44,14 +44,13 @@ import time
 sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
                 for folder in ("harness", "model", "preload")]
 from compared_trees import ComparedTrees, Difference, shrink, steps_about  # noqa: E402
-from clusters import ROOT, Broken, Cluster, Killer, add_options, names  # noqa: E402
+from clusters import ROOT, TIME_FACTOR, Broken, Cluster, Killer, add_options, names  # noqa: E402
 from histories import History, Wrong  # noqa: E402
 from outages import Outages  # noqa: E402
 from random_steps import RandomSteps  # noqa: E402
 from tree_view import View  # noqa: E402
 
-TIME_FACTOR = int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))  # higher on sanitized daemons
-HANG_SECONDS = 200 * TIME_FACTOR  # for one step, with whatever is killed under way
+HANG_SECONDS = 200 * TIME_FACTOR  # for one step, including the recovery from kills
 HISTORY_EVERY, HISTORY_SECONDS = 5, 15  # rounds
 SHRINK_TRIES = 2  # some differences are a matter of moments
 MEMORY = "/dev/shm"
