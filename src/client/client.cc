@@ -127,9 +127,11 @@ std::string Client::openDiskCache(disk::CacheOptions options, const std::string&
   return diskCache_->start();
 }
 
-std::string Client::chooseRoot(const std::vector<std::string>& path,
-                               std::chrono::seconds patience) {
-  auto deadline = std::chrono::steady_clock::now() + patience;
+Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::seconds timeout,
+                          std::string& message) {
+  // A healthy MDS may first have to evict a client that holds a directory of the path.
+  constexpr std::chrono::seconds kEvictionWait{30};
+  const auto began = std::chrono::steady_clock::now();
   InodeId directory = key().root();
   std::string so, notice;
   std::vector<std::string> names = path;
@@ -137,14 +139,20 @@ std::string Client::chooseRoot(const std::vector<std::string>& path,
     const auto limited = key().get();
     so = limited->path;
     auto below = namesBelow(so, path);
-    if (!below)
-      return fmt::format("key '{}' is limited to {}; mount that directory or one below it",
-                         limited->name, so);
+    if (!below) {
+      message = fmt::format("key '{}' is limited to {}; mount that directory or one below it",
+                            limited->name, so);
+      return Errno(ENOENT);
+    }
     names = *std::move(below);
     if (path.size() < static_cast<size_t>(std::ranges::count(so, '/')))
       notice = fmt::format("key '{}' is limited to {}; mounting that directory", limited->name, so);
     names.insert(names.begin(), "");  // the directory itself may have been removed
   }
+  const auto fail = [&](int code) {
+    message = so + ": " + std::strerror(code);
+    return Errno(code);
+  };
   for (auto& name : names) {
     auto answer = std::make_shared<std::promise<Result<LookedUp>>>();
     auto answered = answer->get_future();
@@ -157,17 +165,25 @@ std::string Client::chooseRoot(const std::vector<std::string>& path,
       so += "/" + name;
       mds_->lookup(directory, name, [answer](Result<LookedUp> found) { answer->set_value(found); });
     }
-    if (answered.wait_until(deadline) != std::future_status::ready)
-      return so + ": no MDS responded within " + std::to_string(patience.count()) + " seconds";
+    while (answered.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
+      const auto waited =
+          std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - began);
+      if (waited < (coherence_.mayCache() ? timeout + kEvictionWait : timeout)) continue;
+      message = fmt::format(
+          "{}: the lookup timed out after {} seconds; an MDS is down or waits for another client, "
+          "see 'tfs health'",
+          so, waited.count());
+      return Errno(ETIMEDOUT);
+    }
     auto found = answered.get();
-    if (!found) return so + ": " + std::strerror(found.error().code());
-    if (!found->node) return so + ": " + std::strerror(ENOENT);
-    if (!S_ISDIR(found->node->attributes.mode)) return so + ": " + std::strerror(ENOTDIR);
+    if (!found) return fail(found.error().code());
+    if (!found->node) return fail(ENOENT);
+    if (!S_ISDIR(found->node->attributes.mode)) return fail(ENOTDIR);
     directory = found->node->attributes.inode;
   }
   if (!notice.empty()) spdlog::info("{}", notice);
   inodes_.setRoot(directory);
-  return {};
+  return Done{};
 }
 
 bool Client::admitsAttributes(Inode& inode, const Inodes::Taken& taken,

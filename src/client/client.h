@@ -107,9 +107,10 @@ class Client final : private MdsEvents {
   }
 
   // Makes a directory the root of the mount, before there is one: `path` is the names that lead to
-  // it. A path above the key's directory stands for that directory. Returns what is wrong, or an
-  // empty string.
-  std::string chooseRoot(const std::vector<std::string>& path, std::chrono::seconds patience);
+  // it. A path above the key's directory stands for that directory. A failure sets `message`.
+  // ETIMEDOUT comes after `timeout`, or later if the MDS keeps renewing the client's lease.
+  Status chooseRoot(const std::vector<std::string>& path, std::chrono::seconds timeout,
+                    std::string& message);
 
   // Whether the upper cache may store these attributes. Hold `answering` until it has them.
   static bool admitsAttributes(Inode& inode, const Inodes::Taken& taken,

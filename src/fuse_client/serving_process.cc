@@ -185,11 +185,11 @@ void ServingProcess::mount(std::shared_ptr<auth::Keyring> keyring, const std::st
 void ServingProcess::mountInKernel() {
   Client& client = fuse_->client();
   const std::chrono::seconds timeout(options_.connectTimeoutSeconds);
-  const auto deadline = std::chrono::steady_clock::now() + timeout;
-  if (auto wrong = client.chooseRoot(options_.directory, timeout); !wrong.empty()) {
-    wrong = "cannot mount a directory of " + options_.fsname + ": " + wrong;
-    if (std::chrono::steady_clock::now() >= deadline) throw ServersNotReady(wrong);
-    throw std::runtime_error(wrong);
+  std::string message;
+  if (const auto root = client.chooseRoot(options_.directory, timeout, message); !root) {
+    message = "cannot mount a directory of " + options_.fsname + ": " + message;
+    if (root.errnoOrZero() == ETIMEDOUT) throw ServersNotReady(message);
+    throw std::runtime_error(message);
   }
   records_->mount().root = client.inodes().root();
   records_->setText(Topic::kUuid, client.waitForUuid());
