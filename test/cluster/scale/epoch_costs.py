@@ -17,6 +17,8 @@ DATASETS = (
     [f"flat/{n}" for n in range(FLAT)],
     [f"classes/{n % CLASSES}/{n}" for n in range(CLASSES * CLASS_FILES)],
 )
+ENTRIES_PER_NAME = 1 + 6  # its own lookup, and the budget of EntryPrefetchRule::kFewClients
+ENTRY_BYTES_MAX = 450
 choice = random.Random(int(SEED))
 
 
@@ -48,14 +50,15 @@ def make():
 
 
 def check_shares(stat):
+    """The sample decides how much of the budget is used. All entries of a dataset would cost five times the limit."""
     for names in DATASETS:
         share = shuffled(names, 0.02)
         before = sent_bytes()
         for name in share:
             stat(name)
-        each = (sent_bytes() - before) / len(share)
-        print(f"{STEP}: {each:.0f} bytes sent for each of {len(share)} files")
-        assert 0 < each < 2000
+        sent, used = sent_bytes() - before, {*share, *map(os.path.dirname, share)}
+        print(f"{STEP}: {sent / len(share):.0f} bytes sent for each of {len(share)} files")
+        assert 0 < sent < len(used) * ENTRIES_PER_NAME * ENTRY_BYTES_MAX
 
 
 def mount_share():
