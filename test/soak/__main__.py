@@ -65,6 +65,7 @@ def parse():
     add("--seconds", type=float, default=60, metavar="N", help="the least duration of each load (default: 60)")
     add("--osts", type=int, default=6, choices=range(1, 33), metavar="N", help="number of OSTs (default: 6)")
     add("--mds", type=int, default=3, choices=(1, 3, 5), help="number of MDSs (default: 3)")
+    add("--mdts", type=int, choices=(1, 2), help="number of MDTs (default: the seed chooses)")
     add("--with", dest="forced", help="switch these on, and go on until each has completed", **a_list)
     add("--without", dest="excluded", help="switch these off, unless --with names them", **a_list)
     build = os.environ.get("TRAINFS_BUILD") or ROOT / "build"
@@ -89,6 +90,8 @@ def problem_with(options):
     for kind in options.forced:
         if options.osts < kind.osts_min:
             return f"{kind.name} needs at least {kind.osts_min} OSTs"
+        if options.mdts and options.mdts < kind.mdts_min:
+            return f"{kind.name} needs at least {kind.mdts_min} MDTs"
     if not (options.build / "src/oss/trainfs-oss").exists():
         return f"{options.build} has no programs; run tools/build"
     if not options.dir.is_dir():

@@ -10,7 +10,6 @@ import time
 
 from . import manifest, slots, steps
 from .base import TIMEOUT_SECONDS, CommandFailed, Failure, Kind, execute
-from .cluster import MDTS
 
 COPIES_KEPT = 6  # snapshots and clones
 LAYOUTS = (
@@ -164,8 +163,10 @@ class KillMigration(Migration):
 
 
 class MigrateDirectory(Migration):
+    mdts_min = 2
+
     def perform(self):
-        mdts = self.random.sample(range(MDTS), self.random.randint(1, MDTS))
+        mdts = self.random.sample(range(self.run.plan.mdts), self.random.randint(1, self.run.plan.mdts))
         self.migrate("-m", ",".join(map(str, mdts)), "-d", self.mount / self.tree.name / self.random.choice("pq."))
 
 

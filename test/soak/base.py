@@ -27,6 +27,7 @@ class Kind:
     share = 0.6  # of the seeds that switch it on
     needs = ()  # "disks", "network", "clocks", "pools", "restic" or "bucket"
     osts_min = 1
+    mdts_min = 1
 
     def __init_subclass__(cls):
         cls.name = re.sub(r"(?<=.)(?=[A-Z])", "-", cls.__name__).lower()

@@ -162,7 +162,7 @@ class MigrateLinked(Migration):
     needs = ("bucket",)
 
     def perform(self):
-        path = self.mount / linked.DIRECTORY / self.random.choice(list(linked.FOLDERS))
+        path = self.mount / linked.DIRECTORY / self.random.choice(linked.FOLDERS)
         self.migrate("--quiet", "--force", "--block", *self.layout(), path)
 
 

@@ -33,7 +33,9 @@ class Mount(Client):
         return {"kind": "client", "mount": str(self.path), "options": f"connect_timeout=60,{self.options}"}
 
     def view(self, directory):
-        return self.model_view(self.path / directory)
+        view = self.model_view(self.path / directory)
+        view.mdts = self.cluster.plan.mdts
+        return view
 
 
 class DefaultMount(Mount):

@@ -1,4 +1,4 @@
-"""The cluster of one run: two MDTs on three MDSs, OSTs in three racks, keys, a manager and the mounts. Thread-safe."""
+"""The cluster of one run: MDTs on three MDSs, OSTs in three racks, keys, a manager and the mounts. Thread-safe."""
 
 import contextlib
 import json
@@ -17,7 +17,8 @@ from .base import TIME_FACTOR, TIMEOUT_SECONDS, CommandFailed, Failure, execute,
 from .disks import Disk
 from .network import Network
 
-MDTS, RACKS = 2, 3
+RACKS = 3
+PORTS_PER_SERVER = 2  # one for each MDT or data worker
 OST_LEASE_SECONDS = 5 * TIME_FACTOR
 MANAGER = "manager0"
 CRASH = re.compile(rb"(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: |the client .* was ended by SIG(?!KILL)")
@@ -54,10 +55,10 @@ class Cluster:
             nodes = self.network.nodes
         else:
             self.dir.mkdir()
-            ports = {name: 7200 + MDTS * number for number, name in enumerate(self.servers)}
+            ports = {name: 7200 + PORTS_PER_SERVER * number for number, name in enumerate(self.servers)}
             nodes = {name: {"kind": name[:3], "host": "127.0.0.1", "port": port} for name, port in ports.items()}
         for name in self.mdss:
-            nodes[name]["mdts"] = MDTS
+            nodes[name]["mdts"] = self.plan.mdts
         for index, name in enumerate(self.osts):
             nodes[name] |= {"index": index, "workers": 1 + index % 2}
         return nodes
@@ -80,7 +81,7 @@ class Cluster:
         self.start(*(mount.name for mount in mounts))
 
     def targets(self, name):
-        further = range(1, MDTS) if name in self.mdss else ()
+        further = range(1, self.plan.mdts) if name in self.mdss else ()
         return [self.dir / name, *(self.dir / f"{name}.mdt{index}" for index in further)]
 
     def objects(self, ost="ost*"):

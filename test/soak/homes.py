@@ -15,7 +15,6 @@ from tree_view import USER
 
 from . import manifest
 from .base import CommandFailed, Failure, execute, wait_until_none
-from .cluster import MDTS
 
 FIRST_ID = 20_000  # of the projects, and of the users who have nothing but their home
 EMPTY_FILES = 40
@@ -45,7 +44,7 @@ class Home:
         self.makers = {}  # by the name of a snapshot
 
     def create(self):
-        self.tfs(self.root, "mkdir", "-i", self.random.randrange(MDTS), "-m", "755", self.root.top)
+        self.tfs(self.root, "mkdir", "-i", self.random.randrange(self.run.plan.mdts), "-m", "755", self.root.top)
         self.tfs(self.root, "project", "-s", "-p", self.project, self.root.top)
         self.model.mkdir()
         execute("chown", f"{self.uid}:{self.uid}", self.root.top, self.model)

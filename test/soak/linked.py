@@ -11,14 +11,13 @@ from tree_view import MAPPED_BYTES, USER, Refused
 
 from . import buckets
 from .base import Failure, execute
-from .cluster import MDTS
 from .linked_model import LinkedFile, digest
 from .steps import Picker, Step
 from .views import content
 from .worker import Workload
 
 DIRECTORY = "linked"
-FOLDERS = {"near": ("-i", 0), "far": ("-i", 1), "striped": ("-c", MDTS)}
+FOLDERS = "near", "far", "striped"
 FIXED, OURS, THEIRS, BOTH = "fixed", "ours", "theirs", "both"
 NAMES = {FIXED: 1, OURS: 2, THEIRS: 2, BOTH: 3}  # in each folder
 LARGE, LARGE_BYTES = "near/fixed-large", 9 << 20  # It takes two range requests.
@@ -192,10 +191,11 @@ class Linked(Workload):
     def _link(self, run):
         """The directory belongs to the user with the restricted key, and has a project quota."""
         top, objects = run.mounts[0].path / DIRECTORY, run.dir / "first-objects"
-        execute("tfs", "mkdir", "-i", self.random.randrange(MDTS), "-m", "777", top)
+        execute("tfs", "mkdir", "-i", self.random.randrange(run.plan.mdts), "-m", "777", top)
         execute("tfs", "project", "-s", "-p", PROJECT, top)
         execute("tfs", "setquota", "-p", PROJECT, "-B", "4G", top)
-        for folder, placement in FOLDERS.items():
+        placements = ("-i", 0), ("-i", run.plan.mdts - 1), ("-c", run.plan.mdts)
+        for folder, placement in zip(FOLDERS, placements, strict=True):
             execute("tfs", "mkdir", *placement, "-m", "777", top / folder)
             (objects / folder).mkdir(parents=True)
         execute("chown", "-R", f"{USER}:{USER}", top)

@@ -21,14 +21,17 @@ from .steps import Step
 FAMILIES = {"clients": Client, "steps": Step, "actions": Action, "faults": Fault}
 KINDS = {kind.name: kind for family in FAMILIES.values() for kind in family.kinds()}
 MOUNTS_MIN = 3
+MDT_COUNTS = 1, 2, 2  # A single MDT takes its own paths through the MDS.
 
 
 def allowed_kinds(options):
     """The kinds that the command line leaves to the seeds, or forces on them."""
+    mdts = options.mdts or max(MDT_COUNTS)
     kinds = [
         kind
         for kind in KINDS.values()
-        if kind in options.forced or (kind not in options.excluded and options.osts >= kind.osts_min)
+        if kind in options.forced
+        or (kind not in options.excluded and options.osts >= kind.osts_min and mdts >= kind.mdts_min)
     ]
     if any("bucket" in kind.needs and (kind in options.forced or issubclass(kind, Action)) for kind in kinds):
         return kinds
@@ -50,6 +53,9 @@ class Plan:
                 self.required.add(kinds[seed % len(kinds)])
             if kinds := [kind for kind in allowed if issubclass(kind, family) and kind not in plain]:
                 self.required.add(kinds[seed // 2 % len(kinds)])
+        drawn = self.random("mdts").choice(MDT_COUNTS)
+        self.mdts = options.mdts or max([drawn, *(kind.mdts_min for kind in self.required)])
+        allowed = [kind for kind in allowed if self.mdts >= kind.mdts_min]
         self.kinds = self.required | {kind for kind in allowed if self.random(kind.name).random() < kind.share}
         self._protect_single_copies(options.forced, allowed)
         spare = [kind for kind in Mount.kinds() if kind in allowed and kind not in self.kinds]
@@ -79,4 +85,5 @@ class Plan:
         return any(what in kind.needs for kind in self.kinds)
 
     def __str__(self):
-        return " ".join(kind.name for family in (Client, Action, Fault) for kind in self.enabled(family))
+        names = (kind.name for family in (Client, Action, Fault) for kind in self.enabled(family))
+        return " ".join((f"mdts={self.mdts}", *names))

@@ -10,7 +10,6 @@ from tree_view import USER
 from . import manifest, tree_builder
 from .actions import Action, Incomplete, Snapshot
 from .base import CommandFailed, Failure, execute, wait_until_none
-from .cluster import MDTS
 from .faults import MOUNT_KILLED
 from .tree_builder import NEW, PUBLISHED, Entries
 
@@ -31,7 +30,7 @@ class BuildTree(PrivateAction):
         self.label = f"{self.name}{next(self.run.numbers)}"
         self.top = self.reader.path / self.label
         self.say(f"{self.label} on {self.writer.name}, compared on {self.reader.name}")
-        execute("tfs", "mkdir", "-i", self.random.randrange(MDTS), "-m", "777", self.top)
+        execute("tfs", "mkdir", "-i", self.random.randrange(self.run.plan.mdts), "-m", "777", self.top)
         with self.run.unsynced_writes:
             self.began = time.monotonic()
             report = self.work("build")

@@ -16,13 +16,14 @@ from .actions import Action, ClusterAction, FileAction, Incomplete
 from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, timestamp, wait_until_none
 from .bucket_actions import Refresh, Transfer
 from .clients import Client, Mount
-from .cluster import MDTS, RACKS, Cluster
+from .cluster import RACKS, Cluster
 from .faults import Fault
 from .linked import Linked
 from .private_actions import PrivateAction
 from .trees import Dataset, Tree
 from .worker import Worker
 
+TREES = 2
 TREE_LAYOUTS = ("-c 2 -S 64K", "-c 3 -S 256K", "-E 64K -L mdt -E -1 -c 2 -S 64K", "-E 128K -S 64K -E -1 -c -1 -S 128K")
 AFTERMATH_SECONDS = 15  # Leases, and the moves of a dead client, outlast a fault by this much.
 
@@ -145,7 +146,7 @@ class Run:
         os.setgroups([])
         os.umask(0)
         self._create_directories(random)
-        self.trees = [Worker(Tree(f"tree{index}", self)) for index in range(MDTS)]
+        self.trees = [Worker(Tree(f"tree{index}", self)) for index in range(TREES)]
         self.dataset = Worker(Dataset("dataset", self))
         writers = itertools.cycle(random.sample(self.mounts, len(self.mounts)))
         users = [Worker(slots.SlotUser(number, next(writers), self)) for number in range(slots.WRITERS)]
@@ -156,8 +157,8 @@ class Run:
         os.umask(0o022)
 
     def _configure(self, random):
-        top = self.mounts[0].path
-        wait_until_none(lambda: execute("tfs", "mdts", top).count(" ACTIVE") < MDTS and "an MDT has not registered")
+        top, mdts = self.mounts[0].path, self.plan.mdts
+        wait_until_none(lambda: execute("tfs", "mdts", top).count(" ACTIVE") < mdts and "an MDT has not registered")
         self.cluster.tfs("set_param", f"rebuild-after={random.choice((3, 10))}")
         if self.plan.needs("pools"):
             for pool, racks in (("fast", (0, 1)), ("slow", (1, 2))):
@@ -169,9 +170,9 @@ class Run:
     def _create_directories(self, random):
         """One tree and the dataset keep the default layout."""
         top = self.mounts[0].path
-        for index, other in enumerate(random.sample(("dataset", slots.DIRECTORY), MDTS)):
-            execute("tfs", "mkdir", "-i", index, "-m", "777", top / f"tree{index}", top / other)
-        for name in (f"tree{random.randrange(MDTS)}", slots.DIRECTORY):
+        for index, other in enumerate(random.sample(("dataset", slots.DIRECTORY), TREES)):
+            execute("tfs", "mkdir", "-i", index % self.plan.mdts, "-m", "777", top / f"tree{index}", top / other)
+        for name in (f"tree{random.randrange(TREES)}", slots.DIRECTORY):
             layout = random.choice(TREE_LAYOUTS)
             self.say(f"{name} has the layout {layout}")
             execute("tfs", "setstripe", *layout.split(), top / name)

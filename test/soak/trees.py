@@ -13,7 +13,6 @@ from tree_view import Attributes, Refused, want_mdt_for
 
 from . import manifest, steps
 from .base import Failure
-from .cluster import MDTS
 from .worker import Workload
 
 ROOT_CLIENT = "default-mount"
@@ -53,7 +52,7 @@ class Tree(Workload):
         self.clients = {client.name: client for client in run.clients}
         self.top, self.model = self.clients[ROOT_CLIENT].path / name, run.dir / "model" / name
         self.steps = [kind() for kind in run.plan.enabled(self.family)]
-        self.required = run.plan.required
+        self.required, self.mdts = run.plan.required, run.plan.mdts
         # With a single-user key, the MDS clears set-ID bits earlier than Linux does; see docs/users/posix.md.
         self.pick = steps.Picker(self.random, with_set_id="user-mount" not in self.clients)
         self.client = ROOT_CLIENT
@@ -75,7 +74,7 @@ class Tree(Workload):
 
     def populate(self):
         for number, path in enumerate(steps.DIRECTORIES):
-            want_mdt_for(self.top / path, number % MDTS)
+            want_mdt_for(self.top / path, number % self.mdts)
             for top in (self.top, self.model):
                 (top / path).mkdir()
         for client in self.clients:

@@ -9,8 +9,6 @@ import stat
 import trainfs
 from tree_view import NOTHING_OPEN, Refused, View, attributes, kind, set_range_lock
 
-from .cluster import MDTS
-
 WRITE_BYTES_MAX = 1536 << 10
 RECORD_BYTES = 16
 RECORDS = b"".join(b"#######@%07x." % offset for offset in range(0, WRITE_BYTES_MAX, RECORD_BYTES))
@@ -22,7 +20,6 @@ def content(tag, length):
 
 
 class MountView(View):
-    mdts = MDTS
     content = staticmethod(content)
 
     def list_open(self):
