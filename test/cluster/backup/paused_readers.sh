@@ -76,7 +76,7 @@ grep -q round-1 recovered/mdt/data.mdb || fail "the checkpoint lacks the attribu
 ! grep -q round-2 recovered/mdt/data.mdb || fail "the checkpoint has later changes"
 
 echo "-- fsck"
-address=$(minicluster status | awk -v name="$leading" '$1 == name {print $NF}')
+address=$(address_of "$leading")
 # Lets an fsck run for a moment. If it then holds the leader's check open, the leader refuses a second one.
 # The scan of a consistent store does not wait for tfs, so this shows only that the open check keeps no transaction.
 pauses_in_check() {

@@ -64,7 +64,7 @@ scans_off_the_loop "$tfs" tier status "$mnt"
 
 follower=mds0
 [ "$first" != mds0 ] || follower=mds1
-address=$(minicluster status | awk -v name=$follower '$1 == name {print $NF}')
+address=$(address_of $follower)
 "$tfs" mds remove "$address" "$mnt"
 minicluster stop $follower
 find "$cluster/$follower" -mindepth 1 -delete

@@ -25,7 +25,7 @@ make_key leaked --role client --expires 30d >/dev/null
 
 echo "-- one clock"
 first=$(await_leader)
-address=$(minicluster status | awk -v name="$first" '$1 == name {print $NF}')
+address=$(address_of "$first")
 for years in -1 1; do
   set_clocks $((years * year)) "$first"
   mkdir "$mnt/one$years"

@@ -56,7 +56,7 @@ umount "$WORK/local"
   fail "uring=on mounted"
 grep -q "FUSE over io_uring is not available: $refusal" "$WORK/said" || fail "$(cat "$WORK/said")"
 
-address=$(minicluster status | awk '$1 == "ost1" { print $NF }') # At another one, the OSS would wait for its old lease.
+address=$(address_of ost1) # At another one, the OSS would wait for its old lease.
 minicluster stop ost1
 ! "$build/src/oss/trainfs-oss" --io-backend=select "$cluster/ost1" 2>"$WORK/said" || fail "an unknown back end was accepted"
 grep -q "must be auto or epoll" "$WORK/said" || fail "$(cat "$WORK/said")"

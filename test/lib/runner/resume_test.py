@@ -89,14 +89,20 @@ class RunnerTest(unittest.TestCase):
         self.addCleanup(database.close)
         return database.execute(text).fetchall()
 
+    def wait_until(self, process, condition, seconds=HANG_SECONDS):
+        """Fails if the process ends first."""
+        deadline = time.monotonic() + seconds
+        while not condition():
+            self.assertTrue(process.poll() is None and time.monotonic() < deadline)
+            time.sleep(0.1)
+
     def start_until_b_waits(self):
         """Returns the runner and the process ID of that script."""
         self.write("test/cluster/b.sh", NOTE + WAITS)
         self.commit("two")
-        process, deadline = self.start("--full"), time.monotonic() + HANG_SECONDS
-        while not (self.notes / "waits").exists() or len(self.call("--full --resume --list").split()) > 2:
-            self.assertTrue(process.poll() is None and time.monotonic() < deadline)
-            time.sleep(0.1)
+        process = self.start("--full")
+        self.wait_until(process, (self.notes / "waits").exists)
+        self.wait_until(process, lambda: len(self.call("--full --resume --list").split()) <= 2)
         return process, int((self.notes / "waits").read_text())
 
     def test_a_result_has_its_commit_seed_and_the_cpu_time_of_daemons(self):
@@ -157,10 +163,9 @@ class RunnerTest(unittest.TestCase):
         compiler = 'set -m; sleep 900 & touch "$NOTES/compiles"; wait'  # In its own process group, as under ninja.
         self.write("tools/build", f'#!/bin/bash\nmkdir -p "$1"\nif [[ $1 = *-asan ]]; then {compiler}; fi')
         self.write("test/cluster/a.sh", "# Sanitized: a test\n" + WAITS)
-        process, deadline = self.start("--full"), time.monotonic() + 5 * HANG_SECONDS
-        while not all((self.notes / name).exists() for name in ("compiles", "waits")):
-            self.assertTrue(process.poll() is None and time.monotonic() < deadline)
-            time.sleep(0.1)
+        process = self.start("--full")
+        self.wait_until(process, (self.notes / "waits").exists)
+        self.wait_until(process, (self.notes / "compiles").exists, 5 * HANG_SECONDS)
         process.terminate()
         self.finish(process, 130)
 
@@ -218,10 +223,8 @@ class RunnerTest(unittest.TestCase):
 
     def test_the_mounts_of_a_script_are_its_own(self):
         self.write("test/cluster/a.sh", 'mkdir point && mount -t tmpfs "$NOTES" point || exit\n' + WAITS)
-        process, deadline = self.start(""), time.monotonic() + HANG_SECONDS
-        while not (self.notes / "waits").exists():
-            self.assertTrue(process.poll() is None and time.monotonic() < deadline)
-            time.sleep(0.1)
+        process = self.start("")
+        self.wait_until(process, (self.notes / "waits").exists)
         script = int((self.notes / "waits").read_text())
         self.assertIn(str(self.notes), Path(f"/proc/{script}/mounts").read_text())
         self.assertNotIn(str(self.notes), Path("/proc/self/mounts").read_text())
