@@ -128,10 +128,9 @@ std::string Client::openDiskCache(disk::CacheOptions options, const std::string&
 }
 
 Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::seconds timeout,
-                          std::string& message) {
-  // A healthy MDS may first have to evict a client that holds a directory of the path.
-  constexpr std::chrono::seconds kEvictionWait{30};
-  const auto began = std::chrono::steady_clock::now();
+                          const std::function<void()>& whileWaiting, std::string& message) {
+  timeout += kEvictionWait;
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
   InodeId directory = key().root();
   std::string so, notice;
   std::vector<std::string> names = path;
@@ -166,13 +165,12 @@ Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::sec
       mds_->lookup(directory, name, [answer](Result<LookedUp> found) { answer->set_value(found); });
     }
     while (answered.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
-      const auto waited =
-          std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - began);
-      if (waited < (coherence_.mayCache() ? timeout + kEvictionWait : timeout)) continue;
+      whileWaiting();
+      if (std::chrono::steady_clock::now() < deadline) continue;
       message = fmt::format(
-          "{}: the lookup timed out after {} seconds; an MDS is down or waits for another client, "
-          "see 'tfs health'",
-          so, waited.count());
+          "{}: the lookup timed out after {} seconds, because an MDS is down or is waiting for "
+          "another client; see 'tfs health', or raise connect_timeout",
+          so, timeout.count());
       return Errno(ETIMEDOUT);
     }
     auto found = answered.get();

@@ -108,9 +108,11 @@ class Client final : private MdsEvents {
 
   // Makes a directory the root of the mount, before there is one: `path` is the names that lead to
   // it. A path above the key's directory stands for that directory. A failure sets `message`.
-  // ETIMEDOUT comes after `timeout`, or later if the MDS keeps renewing the client's lease.
+  // ETIMEDOUT comes after `timeout` plus kEvictionWait. `whileWaiting` may throw to end the wait.
   Status chooseRoot(const std::vector<std::string>& path, std::chrono::seconds timeout,
-                    std::string& message);
+                    const std::function<void()>& whileWaiting, std::string& message);
+  // A healthy MDS may first have to evict a client that holds a directory of that path.
+  static constexpr std::chrono::seconds kEvictionWait{30};
 
   // Whether the upper cache may store these attributes. Hold `answering` until it has them.
   static bool admitsAttributes(Inode& inode, const Inodes::Taken& taken,

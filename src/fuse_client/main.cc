@@ -86,8 +86,9 @@ int main(int argc, char** argv) {
   } catch (const std::exception& error) {
     return refuse(error.what());
   }
-  Daemon daemon(options.foreground,
-                std::chrono::seconds(options.connectTimeoutSeconds) + kMountPatience,
+  // The timeout applies to the session, and then to the lookup of the directory.
+  const std::chrono::seconds timeout(options.connectTimeoutSeconds);
+  Daemon daemon(options.foreground, 2 * timeout + Client::kEvictionWait + kMountPatience,
                 options.mountPoint);
   ServingProcess process(options, superviseFromHere({argv, argv + argc}, options, daemon));
   process.mount(std::move(keyring), here, daemon);

@@ -186,7 +186,10 @@ void ServingProcess::mountInKernel() {
   Client& client = fuse_->client();
   const std::chrono::seconds timeout(options_.connectTimeoutSeconds);
   std::string message;
-  if (const auto root = client.chooseRoot(options_.directory, timeout, message); !root) {
+  const auto checkStop = [] {
+    if (isStopPending()) throw std::runtime_error("interrupted by a signal");
+  };
+  if (const auto root = client.chooseRoot(options_.directory, timeout, checkStop, message); !root) {
     message = "cannot mount a directory of " + options_.fsname + ": " + message;
     if (root.errnoOrZero() == ETIMEDOUT) throw ServersNotReady(message);
     throw std::runtime_error(message);

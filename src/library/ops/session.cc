@@ -165,8 +165,8 @@ Status Session::connect(bool withDiskCache, std::string& message) {
     return Errno(failure->denied ? EACCES : ENODEV);
   }
   isConnected_ = true;
-  if (auto root = client_.chooseRoot(options_.source.directory, timeout, message); !root)
-    return root;
+  const auto root = client_.chooseRoot(options_.source.directory, timeout, leaveIfBroken, message);
+  if (!root) return root.error();
   const auto loop = std::make_shared<Loop>();
   const auto uuid = loop->run([](Client& client, LoopPtr on) -> Task<std::string> {
     Reply<std::string> reply(std::move(on));

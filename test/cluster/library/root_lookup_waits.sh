@@ -3,11 +3,14 @@
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
-up_options=(--write-behind)
+cluster_without all # It stops the only MDS of the second MDT.
+up_options=(--write-behind --mdts 2)
 start_cluster 1
-mkdir -p "$mnt/held/sub"
+until_true 60 "$tfs" mkdir -i 1 "$mnt/far"
+"$tfs" mkdir -i 0 "$mnt/held"
+mkdir "$mnt"/{held,far}/sub point
 touch "$mnt/file"
-sync "$mnt" "$mnt/held"
+sync "$mnt" "$mnt"/{held,far}
 address=$(mds_address) holder=$(minicluster pid client0)
 
 # connect DIRECTORY SECONDS: prints the outcome. On a busy machine the session itself can take longer, so that is retried.
@@ -15,12 +18,12 @@ connect() {
   python3 - "$address" "$@" <<'END'
 import errno, sys, trainfs
 address, directory, seconds = sys.argv[1:]
-while True:
+for _ in range(60):
     try:
         with trainfs.Volume(address, f"trainfs/{directory}", connect_timeout=int(seconds)).mount():
             print("connected")
     except OSError as error:
-        if "cannot connect to" in str(error):
+        if error.errno == errno.ETIMEDOUT and "cannot connect to" in str(error):
             continue
         print(errno.errorcode[error.errno])
     break
@@ -39,3 +42,20 @@ expect connected connect held/sub 1
 resume_the_holder
 expect ENOENT connect missing 60
 expect ENOTDIR connect file 60
+[ "$TRAINFS_FORM" = full ] || exit 0
+
+echo "-- a signal ends the wait"
+minicluster stop mdt1
+client=("$build/src/fuse_client/trainfs-client" "$address:/trainfs/far/sub" "$WORK/point")
+"${client[@]}" -f -o connect_timeout=600 2>said &
+until_true 60 grep -q "/point) opened" "$cluster/log/mds0.log"
+kill $!
+! wait $! || fail "the interrupted mount has succeeded"
+grep -q "interrupted by a signal" said || fail "$(cat said)"
+
+echo "-- a timeout names the directory, also if the client runs as a daemon"
+"${client[@]}" 2>said &
+expect ETIMEDOUT connect far/sub 1
+! wait $! || fail "a directory of a stopped MDT was mounted"
+grep -q "/far.*: the lookup timed out after 40 seconds" said || fail "$(cat said)"
+minicluster start mdt1
