@@ -194,7 +194,7 @@ metadata_is_sound() {
 # restart NAME...: stops each with SIGTERM and starts it again.
 restart() { for name in "$@"; do minicluster stop "$name"; minicluster start "$name"; done; }
 servers() { minicluster status | awk '$1 ~ /^(mds|ost)/ {print $1}'; }
-address_of() { minicluster status | awk -v name="$1" '$1 == name {print $NF}'; }
+address_of() { { minicluster status || true; } | awk -v name="$1" '$1 == name {print $NF}'; }
 # The logs of all replicas of MDT0, any of which may have led.
 mds_log() { cat "$cluster"/log/mds[0-9].log; }
 # Of 127.0.0.1, also while a node is down.

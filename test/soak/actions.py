@@ -164,6 +164,7 @@ class KillMigration(Migration):
 
 class MigrateDirectory(Migration):
     mdts_min = 2
+    share = 0.9  # of the seeds with two MDTs
 
     def perform(self):
         mdts = self.random.sample(range(self.run.plan.mdts), self.random.randint(1, self.run.plan.mdts))

@@ -5,8 +5,7 @@ cluster_without all # It names and counts the targets.
 up_options=(--mds 3)
 start_cluster 2
 source=$(awk -v at="$mnt" '$2 == at {print $1}' /proc/mounts)
-address() { { minicluster status || true; } | awk -v name="$1" '$1 == name {print $NF}'; }
-first=$(address mds0) second=$(address mds1)
+first=$(address_of mds0) second=$(address_of mds1)
 
 # Prints the exit status and the findings.
 health() {

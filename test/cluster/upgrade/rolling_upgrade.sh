@@ -62,7 +62,7 @@ step new mds0 mds2 mdt1
 step new ost1
 
 # The new mkfs adds a replica and an MDT without ending the chance to roll back.
-replica=$({ minicluster status || true; } | awk '$1 == "mds2" { print $NF }')
+replica=$(address_of mds2)
 until_true 60 "$tfs" mds remove "$replica" "$source"
 minicluster stop mds2
 "$build/tools/mkfs.trainfs" --fsname=trainfs --mdt --replica --reformat "$cluster/mds2" >/dev/null

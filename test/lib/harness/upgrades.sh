@@ -65,4 +65,4 @@ roll() {
 }
 
 # lead NAME: makes that replica the leader of MDT0.
-lead() { until_true 60 "$tfs" mds transfer "$({ minicluster status || true; } | awk -v name="$1" '$1 == name { print $NF }')" "$(mount_source)"; }
+lead() { until_true 60 "$tfs" mds transfer "$(address_of "$1")" "$(mount_source)"; }

@@ -164,8 +164,8 @@ class RunnerTest(unittest.TestCase):
         self.write("tools/build", f'#!/bin/bash\nmkdir -p "$1"\nif [[ $1 = *-asan ]]; then {compiler}; fi')
         self.write("test/cluster/a.sh", "# Sanitized: a test\n" + WAITS)
         process = self.start("--full")
-        self.wait_until(process, (self.notes / "waits").exists)
-        self.wait_until(process, (self.notes / "compiles").exists, 5 * HANG_SECONDS)
+        for name in ("compiles", "waits"):
+            self.wait_until(process, (self.notes / name).exists, 5 * HANG_SECONDS)
         process.terminate()
         self.finish(process, 130)
 
