@@ -19,6 +19,9 @@ DATASETS = (
 )
 ENTRIES_PER_NAME = 1 + 6  # its own lookup, and the budget of EntryPrefetchRule::kFewClients
 ENTRY_BYTES_MAX = 450
+# For each file. A table of this size is rewritten at each checkpoint, so a slow epoch writes more.
+LOGGED_BYTES_MAX, TABLE_BYTES_MAX = 128, 64
+CHECKPOINT_SECONDS = 5
 choice = random.Random(int(SEED))
 
 
@@ -32,9 +35,9 @@ def sent_bytes():
 
 
 def written_bytes():
-    """`wchar` also counts replies, and `write_bytes` misses pages that were dirty already."""
+    """Includes replies. `write_bytes` counts dirtied page cache, which can be several times what was written."""
     fields = dict(line.split(": ") for line in Path(f"/proc/{PID}/io").read_text().splitlines())
-    return int(fields["wchar"]), int(fields["write_bytes"])
+    return int(fields["wchar"])
 
 
 def stat_all(names):
@@ -50,7 +53,7 @@ def make():
 
 
 def check_shares(stat):
-    """The sample decides how much of the budget is used. All entries of a dataset would cost five times the limit."""
+    """Chance decides how much of the budget is used. All entries of a dataset would cost five times the limit."""
     for names in DATASETS:
         share = shuffled(names, 0.02)
         before = sent_bytes()
@@ -87,7 +90,7 @@ def has_access_time(name):
 def check_epoch(is_stored):
     names = shuffled(DATASETS[0])
     stat_all(names)
-    before = written_bytes()
+    before, began = written_bytes(), time.monotonic()
     for name in names:
         assert Path(MOUNT, name).read_bytes() == b"\0"
     # The last batch follows within seconds.
@@ -95,9 +98,10 @@ def check_epoch(is_stored):
     while not is_stored(names[-1]):
         assert time.monotonic() < deadline, "the MDS does not learn of the reads"
         time.sleep(1)
-    each = max(after - earlier for earlier, after in zip(before, written_bytes(), strict=True)) / len(names)
-    print(f"{STEP}: {each:.0f} bytes written for each of {len(names)} files")
-    assert each < 512
+    each = (written_bytes() - before) / len(names)
+    checkpoints = 1 + int((time.monotonic() - began) / CHECKPOINT_SECONDS)
+    print(f"{STEP}: {each:.0f} bytes written for each of {len(names)} files, in up to {checkpoints} checkpoints")
+    assert 0 < each < LOGGED_BYTES_MAX + checkpoints * TABLE_BYTES_MAX
 
 
 def first_read():
