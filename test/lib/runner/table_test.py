@@ -57,6 +57,11 @@ class CheckTest(unittest.TestCase):
 
 
 class ProgramsTest(unittest.TestCase):
+    def test_an_emulated_script_gets_its_kernel_and_what_it_names(self):
+        (test,) = chosen(only="csi_cgroup_namespace", kernel="6.1")
+        commands = set(execution.prerequisites(test).values())
+        self.assertEqual(commands, {("tools/deps", "--kernel", "6.1"), ("deploy/build",)})
+
     def test_a_script_gets_only_its_programs(self):
         for name, further in {
             "cluster/file_calls": set(),

@@ -80,7 +80,7 @@ class Execution:
         for stage in self._schedule.stages(tests):
             ready = []
             for test in stage.tests:
-                needs = _needs(test)
+                needs = prerequisites(test)
                 for name, command in needs.items():
                     if command not in provided:
                         provided[command] = self._provide(name, command)
@@ -138,11 +138,11 @@ class Execution:
         return runnable.run_unit(test.variant, options.timeout_seconds)
 
 
-def _needs(test: Test) -> dict[str, tuple[str, ...]]:
+def prerequisites(test: Test) -> dict[str, tuple[str, ...]]:
     """The commands that must have succeeded before the test, by a name for the output."""
-    if test.kernel:
-        return {f"linux-{test.kernel}": ("tools/deps", "--kernel", test.kernel)}
     needs: dict[str, tuple[str, ...]] = {}
+    if test.kernel:
+        needs[f"linux-{test.kernel}"] = ("tools/deps", "--kernel", test.kernel)
     if test.release and (test.form == "full" or test.full_only):
         needs[f"release-{test.release}"] = ("tools/dev/build_release", test.release)
     if test.needs:
