@@ -152,7 +152,15 @@ Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::sec
     message = so + ": " + std::strerror(code);
     return Errno(code);
   };
+  const auto timeOut = [&](std::chrono::seconds after, std::string_view option) {
+    message = fmt::format(
+        "{}: the lookup timed out after {} seconds, because an MDS is down or is waiting for "
+        "another client; see 'tfs health', or raise {}",
+        so, after.count(), option);
+    return Errno(ETIMEDOUT);
+  };
   for (auto& name : names) {
+    const auto askedAt = std::chrono::steady_clock::now();
     auto answer = std::make_shared<std::promise<Result<LookedUp>>>();
     auto answered = answer->get_future();
     if (name.empty()) {
@@ -166,14 +174,13 @@ Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::sec
     }
     while (answered.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
       whileWaiting();
-      if (std::chrono::steady_clock::now() < deadline) continue;
-      message = fmt::format(
-          "{}: the lookup timed out after {} seconds, because an MDS is down or is waiting for "
-          "another client; see 'tfs health', or raise connect_timeout",
-          so, timeout.count());
-      return Errno(ETIMEDOUT);
+      if (std::chrono::steady_clock::now() >= deadline) return timeOut(timeout, "connect_timeout");
     }
     auto found = answered.get();
+    // A soft mount reports its timeout as EIO, on which `bg` and `retry` would give up.
+    const auto waited =
+        std::chrono::round<std::chrono::seconds>(std::chrono::steady_clock::now() - askedAt);
+    if (found.errnoOrZero() == EIO && timesOutAfter(waited)) return timeOut(waited, "soft_timeout");
     if (!found) return fail(found.error().code());
     if (!found->node) return fail(ENOENT);
     if (!S_ISDIR(found->node->attributes.mode)) return fail(ENOTDIR);

@@ -161,7 +161,7 @@ constexpr auto kOptions = std::to_array<Option>({
      .help = "with soft, how long to wait before failing (default: 60)"},
     {.name = "connect_timeout", .value = kNumber<&O::connectTimeoutSeconds, 1, 86400, kSeconds>,
      .flags = kRemount | kLibrary | kVolume, .argument = "SECONDS",
-     .help = "how long to wait for an MDS when mounting (default: 10)"},
+     .help = "how long to wait for an MDS to connect (default: 10)"},
     {.name = "allow_other", .opposite = "noallow_other", .value = kSwitch<&O::allowOther>,
      .title = "allow_other",
      .help = "let other users access the mount (default: on)"},

@@ -11,7 +11,7 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/far"
 mkdir "$mnt"/{held,far}/sub point
 touch "$mnt/file"
 sync "$mnt" "$mnt"/{held,far}
-address=$(mds_address) holder=$(minicluster pid client0)
+address=$(mds_address) frozen=$(minicluster pid client0)
 
 # connect DIRECTORY SECONDS: prints the outcome. On a busy machine the session itself can take longer, so that is retried.
 connect() {
@@ -32,14 +32,13 @@ END
 stop_the_holder() {
   python3 -c 'import async_dirops, os, signal, sys
 async_dirops.take_hold(sys.argv[1])
-os.kill(int(sys.argv[2]), signal.SIGSTOP)' "$mnt/held" "$holder"
+os.kill(int(sys.argv[2]), signal.SIGSTOP)' "$mnt/held" "$frozen"
 }
-resume_the_holder() { kill -CONT "$holder" 2>/dev/null || true; }
-at_exit+=(resume_the_holder)
+at_exit+=(thaw)
 
 stop_the_holder
 expect connected connect held/sub 1
-resume_the_holder
+thaw
 expect ENOENT connect missing 60
 expect ENOTDIR connect file 60
 [ "$TRAINFS_FORM" = full ] || exit 0
@@ -58,4 +57,13 @@ echo "-- a timeout names the directory, also if the client runs as a daemon"
 expect ETIMEDOUT connect far/sub 1
 ! wait $! || fail "a directory of a stopped MDT was mounted"
 grep -q "/far.*: the lookup timed out after 40 seconds" said || fail "$(cat said)"
+
+echo "-- a soft mount's timeout does not end the attempts"
+attempts() { count_lines "/point) opened" "$cluster/log/mds0.log"; }
+has_attempts() { [ "$(attempts)" -ge "$1" ]; }
+before=$(attempts)
+"${client[@]}" -o soft,soft_timeout=1,retry=10 &
+until_true 60 has_attempts $((before + 2))
 minicluster start mdt1
+wait $!
+umount point
