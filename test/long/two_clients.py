@@ -103,7 +103,7 @@ class Test:
                 told = [(number, *step) for number, step in enumerate(steps)]
             for number, view, step in told:
                 print(f"  {number:6} {'ab'[view]} {step[0]}{step[1:]}")
-            raise Difference(None, f"replay with --seed {seed}, and all else as now")
+            raise Difference(None, f"{difference}; replay with --seed {seed}, and all else as now")
 
     def run_steps(self, steps, name):
         """Adds to the steps what looks at all that they have left."""

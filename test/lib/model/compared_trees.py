@@ -40,8 +40,9 @@ class ComparedTrees:
     def __init__(self, mounts, model, name, late=(), with_times=True, mds_faults=False):
         """`late` names the steps that may show old data for a moment; "rename" may be refused once.
 
-        With `mds_faults`, the times of a regular file may advance by themselves: if a fault loses a writer's close, the MDS
-        recovers the file's size and mtime from the OSTs, and changes its ctime.
+        With `mds_faults`, the times of a regular file may change by themselves, but never to before its last change. If a
+        fault loses a writer's close, the MDS recovers the file's size and mtime from the OSTs, and changes its ctime. Until
+        a writer has reconnected, the MDS also takes the mtime from the OSTs, which is a little earlier than the writer's.
         """
         self.name, self.late, self.with_times, self.mds_faults = name, late, with_times, mds_faults
         self.tops, self.model_top = [f"{mount}/{name}" for mount in mounts], f"{model}/{name}"
@@ -100,8 +101,7 @@ class ComparedTrees:
                 if time_found != time_wanted:
                     wrong.append(f"{name} {time_found}, was set to {time_wanted}")
             elif last and getattr(last[0], name) == time_wanted < last[2] - TICK:
-                recovered = self.mds_faults and wanted.bytes is not None and \
-                    getattr(last[1], name) < time_found <= time.time_ns()
+                recovered = self.mds_faults and wanted.bytes is not None and time_wanted <= time_found <= time.time_ns()
                 if time_found != getattr(last[1], name) and not recovered:
                     wrong.append(f"{name} {time_found}, was {getattr(last[1], name)} and nothing has changed")
             elif not time_wanted <= time_found <= time.time_ns():
