@@ -62,7 +62,7 @@ echo "-- a soft mount's timeout does not end the attempts"
 attempts() { count_lines "/point) opened" "$cluster/log/mds0.log"; }
 has_attempts() { [ "$(attempts)" -ge "$1" ]; }
 before=$(attempts)
-"${client[@]}" -o soft,soft_timeout=1,retry=10 &
+"$build/tools/mount.trainfs" -o soft,soft_timeout=1,retry=10 "${client[@]:1}" &
 until_true 60 has_attempts $((before + 2))
 minicluster start mdt1
 wait $!
