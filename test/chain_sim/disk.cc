@@ -176,6 +176,10 @@ bool Disk::has(oss::Mark mark, ChainId chain, const ObjectId& object) const {
   return marks.contains(keyOfMark(mark, chain, object));
 }
 
+void Disk::lose(oss::Mark mark, ChainId chain, const ObjectId& object) {
+  marks.erase(keyOfMark(mark, chain, object));
+}
+
 bool Disk::hasCursors() const {
   return std::ranges::any_of(
       marks, [](const auto& mark) { return isOfKind(mark.first, oss::Mark::kCursor); });

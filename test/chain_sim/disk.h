@@ -79,6 +79,7 @@ class Disk {
 
   void apply(const oss::IndexChange& change);
   bool has(oss::Mark mark, ChainId chain, const ObjectId& object) const;
+  void lose(oss::Mark mark, ChainId chain, const ObjectId& object);
   bool hasCursors() const;
   // Its checksum is made from the file's contents if the server ends now.
   bool isInDoubt(const ObjectId& object, uint32_t cell) const;

@@ -230,6 +230,31 @@ void Faults::crashWithRot(Object& object) {
         world_.between(1, 3);
 }
 
+void Faults::rotIndex(Node& node, const Object& object) {
+  kill(node);
+  world_.count(Count::kCorruptRecords);
+  oss::StoredRecord& stored = node.disk.records.at(object.id);
+  const uint32_t kind = world_.between(0, 4);
+  const char* what = "has a wrong size";
+  if (kind == 0) {
+    what = "is missing";
+    node.disk.records.erase(object.id);
+    // The file alone proves nothing.
+    if (const auto file = node.disk.find(object.id); file->cells > 0 && world_.chance(50))
+      file->values[world_.between(0, file->cells - 1)] = kRotten;
+  } else if (kind == 1 && !stored.firstSums.empty()) {
+    what = "has a wrong checksum";
+    const uint64_t bit = uint64_t{1} << world_.between(0, 63);
+    stored.firstSums[world_.between(0, stored.firstSums.size() - 1)] ^= bit;
+  } else if (kind == 2) {
+    stored.record.sizeBytes ^= uint64_t{1} << world_.between(18, 63);
+  } else {
+    const uint32_t cells = cellsBefore(stored.record.sizeBytes) + world_.between(1, kCells);
+    stored.record.sizeBytes = kBorders[cells % kBorders.size()];
+  }
+  world_.trace("FAULT: the record of object %u on OST %u %s", object.number, node.ost, what);
+}
+
 // An empty disk takes the OST's place, or the operator declares it lost.
 void Faults::wipe(Node& node) {
   if (std::exchange(hasWiped_, true)) return;

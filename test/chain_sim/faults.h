@@ -24,6 +24,8 @@ class Faults {
   void crash(Node& node, Duration time);
   // For a whole chain at rest: a block that has lost its checksum in a crash is corrupt.
   void crashWithRot(Object& object);
+  // For a settled object: kills the server, and corrupts what its index has about the object.
+  void rotIndex(Node& node, const Object& object);
 
  private:
   enum class Kind : uint8_t {

@@ -239,6 +239,7 @@ void Schedule::run() {
       if (world_.failure.empty()) clients_.verify(object, cluster_.nodes[member.ost]);
   heal();
   if (world_.failure.empty() && world_.chance(20)) failDisk();
+  if (world_.failure.empty() && world_.chance(50)) rotIndex();
   if (world_.tracing) traceState();
 }
 
@@ -272,6 +273,42 @@ void Schedule::failDisk() {
   advance(50ms);
   node.disk.failingReads = node.disk.failingWrites = 0;
   heal();
+}
+
+// One member's index is wrong about an object that then changes, perhaps while no majority can
+// outvote that member. No request may fail.
+void Schedule::rotIndex() {
+  Object& object = cluster_.objects.front();
+  const auto path = mdt_.row(object.chain).path();
+  const uint32_t position = world_.between(0, path.size() - 1);
+  Node& node = cluster_.nodes[path[position]];
+  if (object.rotted || object.unrepairable || !node.disk.find(object.id)) return;
+  if (world_.chance(10)) {
+    world_.trace("FAULT: OST %u loses the mark of object %u", node.ost, object.number);
+    node.disk.lose(oss::Mark::kObject, object.chain, object.id);
+    clients_.startChange(object, oss::PeerOp::kCut);
+    return heal();
+  }
+  faults_.rotIndex(node, object);
+  advance(2 * cluster_.term);
+  if (path.size() > 2 && world_.chance(50))
+    faults_.crash(cluster_.nodes[path[(position + world_.between(1, 2)) % path.size()]],
+                  cluster_.term + 10s);
+  using enum oss::PeerOp;
+  for (uint32_t i = world_.between(0, 3); i > 0; --i) {
+    clients_.startChange(object, world_.oneOf({kWrite, kWrite, kPunch, kCut, kSync}));
+    advance(world_.upTo(2s));
+  }
+  advance(cluster_.term + 11s);
+  for (const auto& member : mdt_.row(object.chain).members)
+    if (world_.failure.empty()) clients_.verify(object, cluster_.nodes[member.ost]);
+  heal();
+  for (const auto& member : mdt_.row(object.chain).members) {
+    const Disk& disk = cluster_.nodes[member.ost].disk;
+    if (world_.failure.empty() &&
+        disk.records.at(object.id).record.sizeBytes != kBorders[disk.find(object.id)->cells])
+      world_.fail(text("invariant 5: OST %u keeps a record with a wrong size", member.ost));
+  }
 }
 
 // ---- invariants 1 to 4, on the disks ----

@@ -36,6 +36,7 @@ class Schedule {
   void advance(Duration time);
   void crashWithRot();
   void failDisk();
+  void rotIndex();
   void heal();
   void checkReplicas();
   void checkEqual();

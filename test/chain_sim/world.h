@@ -64,6 +64,7 @@ enum class Count : uint8_t {
   kFailovers,
   kStops,
   kWipes,
+  kCorruptRecords,
   kLateFrames,
 };
 inline constexpr std::array kCountNames = {"acknowledged writes",
@@ -97,6 +98,7 @@ inline constexpr std::array kCountNames = {"acknowledged writes",
                                            "MDT failovers",
                                            "clean shutdowns",
                                            "wiped disks",
+                                           "corrupt index records",
                                            "late frames"};
 static_assert(kCountNames.size() == static_cast<size_t>(Count::kLateFrames) + 1);
 using Counts = std::array<uint64_t, kCountNames.size()>;

@@ -236,7 +236,9 @@ Task<Result<bool>> Head::change(PeerRequest request, Admission caller) {
   if (!caller.holds() || !member_.lease.holds()) co_return Errno(EAGAIN);
   if (!writes && !open_.contains(object)) {
     const auto known = member_.marks.has(Mark::kObject, epoch_->row.id, object);
-    if (known && !*known) co_return false;
+    // If only the mark is lost, a skipped truncation would leave its data readable.
+    const bool clears = request.op == PeerOp::kCut || request.op == PeerOp::kPunch;
+    if (known && !*known && !(clears && member_.store.hasFile(object))) co_return false;
   }
   if (request.op != PeerOp::kSync) track(object);
   writingBytes_ += request.data.size();

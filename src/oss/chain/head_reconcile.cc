@@ -99,7 +99,8 @@ Task<Status> Head::reconcileOnce(Copy& copy, bool& targetIsBroken) {
 
 // The head has no data of the object. That must not destroy a copy that has some.
 Task<Status> Head::reconcileUnreadable(Copy& copy, const PeerReply& own, const PeerReply& theirs) {
-  const bool theyHaveData = theirs.error == 0 && theirs.exists() && !theirs.lost();
+  // Even with EIO: the file may be intact, and only its record corrupt.
+  const bool theyHaveData = theirs.exists() && !theirs.lost();
   if (!own.lost() || (theyHaveData && copy.position < epoch_->serving))
     if (co_await member_.giveUp(*epoch_, copy.object, EIO) == ESTALE) co_return Errno(ESTALE);
   // The object is not lost if the whole disk fails: the disk may come back.

@@ -77,6 +77,27 @@ Result<bool> ChainMarks::has(Mark mark, ChainId chain, const ObjectId& object) {
   return error == 0;
 }
 
+bool ChainMarks::isSettled(const ObjectId& object) {
+  const auto all = chains(reader_);
+  if (!all) return false;
+  bool belongs = false;
+  for (const ChainId chain : *all) {
+    if (!reader_.get(markKey(Mark::kObject, chain, object))) continue;
+    if (reader_.get(markKey(Mark::kOpen, chain, object))) return false;
+    belongs = true;
+  }
+  return belongs;
+}
+
+std::optional<ObjectId> ChainMarks::settledObjectOf(ObjectIndex::Reader& reader, std::string key) {
+  if (key.size() != kMarkKeyBytes || !key.starts_with(kMarkPrefix)) return std::nullopt;
+  char& letter = key[kMarkKeyBytes - kObjectIdBytes - 1];
+  if (letter != static_cast<char>(Mark::kObject)) return std::nullopt;
+  letter = static_cast<char>(Mark::kOpen);
+  if (reader.get(key)) return std::nullopt;
+  return objectOfMark(key);
+}
+
 Result<ChainMarks::Page> ChainMarks::list(Mark mark, ChainId chain, const ObjectId& after,
                                           WorkerShare share, uint32_t afterEpoch) {
   const auto keys =

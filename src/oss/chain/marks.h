@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "oss/chain/resync_cursor.h"
@@ -33,6 +34,10 @@ class ChainMarks {
       : reactor_(reactor), index_(index), reader_(index) {}
 
   Result<bool> has(Mark mark, ChainId chain, const ObjectId& object);
+  // Whether the object belongs to some chain and is not open there. It looks at every chain.
+  bool isSettled(const ObjectId& object);
+  // The object of a key of the index, if the key is the object mark of a replica that is not open.
+  static std::optional<ObjectId> settledObjectOf(ObjectIndex::Reader& reader, std::string key);
 
   struct Page {
     std::vector<ObjectId> objects;  // ascending

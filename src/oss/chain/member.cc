@@ -82,7 +82,9 @@ Member::Member(MemberContext context)
       marks(reactor, index),
       settling(reactor, kSettlingMax),
       resyncing(reactor, kResyncingMax),
-      copyBuffers(reactor, kCopyBuffersMax) {}
+      copyBuffers(reactor, kCopyBuffersMax) {
+  store.mustHaveRecord = [this](const ObjectId& object) { return marks.isSettled(object); };
+}
 
 Member::TargetShare::TargetShare(Reactor& reactor)
     : resyncing(reactor, kResyncingPerTargetMax), copyBuffers(reactor, kCopyBuffersPerTargetMax) {}
@@ -247,11 +249,24 @@ Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request)
   const int error = status.error().code();
   // The sender deals with these.
   const bool reconciles = (request.flags & kPeerReconciles) != 0;
-  if (request.op == PeerOp::kFetch ||
-      (reconciles && error == EIO && (!epoch.serves() || epoch.isHead())))
-    co_return PeerReply{.error = EIO};
+  if (request.op == PeerOp::kFetch) co_return PeerReply{.error = EIO};
+  if (reconciles && error == EIO && (!epoch.serves() || epoch.isHead())) {
+    const bool hasData = request.op == PeerOp::kChecksums && store.hasFile(request.object);
+    co_return PeerReply{.error = EIO, .flags = presenceFlags(hasData)};
+  }
+  if (error == EIO && maySkip(epoch, request)) co_return reply;
   const ObjectId object = request.op == PeerOp::kList ? ObjectId{} : request.object;
   co_return PeerReply{.error = co_await giveUp(epoch, object, error)};
+}
+
+// A replica with a size conflict stays unusable until a resync replaces all of it. If the syncing
+// member resigned at each live change, a busy writer could prevent that resync for ever.
+bool Member::maySkip(const ChainEpoch& epoch, const PeerRequest& request) {
+  using enum PeerOp;
+  const PeerOp op = request.op;
+  if (epoch.serves() || (op != kWrite && op != kPunch && op != kCut && op != kSync)) return false;
+  const auto isOpen = marks.has(Mark::kOpen, epoch.row.id, request.object);
+  return isOpen && *isOpen && store.hasSizeConflict(request.object);
 }
 
 Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {

@@ -78,6 +78,9 @@ Task<> sleepIn(Reactor& reactor, const ChainEpoch& epoch, std::chrono::microseco
 class Member : public MemberContext {
  public:
   explicit Member(MemberContext context);
+  ~Member() { store.mustHaveRecord = nullptr; }
+  Member(const Member&) = delete;
+  Member& operator=(const Member&) = delete;
 
   // Applies the request here and, in parallel, on the next `hops` members. The epoch is quiet.
   Task<PeerReply> apply(ChainEpoch& epoch, PeerRequest request);
@@ -127,6 +130,7 @@ class Member : public MemberContext {
   Task<> counted(Task<> task);
   Task<> forward(ChainEpoch& epoch, PeerRequest request, PeerReply& reply, Event& done);
   Task<PeerReply> applyHere(ChainEpoch& epoch, const PeerRequest& request);
+  bool maySkip(const ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);

@@ -270,6 +270,15 @@ Task<Status> Replicas::eraseCursors(ChainEpoch& epoch) {
   co_return co_await member_.marks.eraseCursors(epoch.row.id);
 }
 
+// A corrupt mark of a former chain can name the replica of another chain.
+bool Replicas::isInUse(const ObjectId& object) {
+  return std::ranges::any_of(member_.board.epochs(), [&](const ChainEpochPtr& epoch) {
+    if (epoch->isFormer) return false;
+    const auto has = member_.marks.has(Mark::kObject, epoch->row.id, object);
+    return has && *has;
+  });
+}
+
 Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after) {
   const LocalChange running(epoch);
   const auto page =
@@ -280,6 +289,7 @@ Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<Obj
     Permits parallel(member_.reactor, kDestroyingMax);
     for (const auto& object : page->objects) {
       if (epoch.ended) break;
+      if (isInUse(object)) continue;
       co_await parallel.acquire();
       spawn(destroyReplica(object, status, parallel));
     }

@@ -8,6 +8,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "oss/chain/marks.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -46,7 +47,9 @@ void ScrubPass::forEachObject(std::string from, const std::function<void(const O
       throw std::runtime_error(std::string("cannot read the index: ") +
                                std::strerror(keys.error().code()));
     for (const auto& key : *keys) {
-      if (key.starts_with("\xff\xff")) return;  // the marks of chains follow all objects
+      // The marks of chains follow all records, and reveal the replicas that have lost theirs.
+      const auto settled = ChainMarks::settledObjectOf(reader, key);
+      if (settled && reader.find(*settled).errnoOrZero() == ENOENT) visit(*settled);
       if (key.size() == kObjectIdBytes)
         visit(decodeObjectId(reinterpret_cast<const uint8_t*>(key.data())));
     }

@@ -71,10 +71,16 @@ Task<Status> ObjectStore::writeFully(int fd, uint64_t offsetBytes,
 Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
                                                    std::span<std::byte> room, Reading reading) {
   Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  if (auto status = co_await ensureLoaded(*object, OnSizeConflict::kLoad); !status)
+    co_return status.error();
   if (object->missing()) co_return Slice{.missing = true};
   auto hold = co_await object->locks.take(Mode::kRead, blocksIn(range));
   if (object->missing()) co_return Slice{.missing = true};  // destroyed meanwhile
+  if (object->conflictingBytes) {
+    if (range.endBytes() > std::min(object->sizeBytes, *object->conflictingBytes))
+      co_return checkSize(*object).error();
+    reading = Reading::kVerified;
+  }
   uint64_t end = std::min(range.endBytes(), object->sizeBytes);
   if (range.offsetBytes >= end) co_return Slice{};
   FileRange wanted{range.offsetBytes, end - range.offsetBytes};

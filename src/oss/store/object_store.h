@@ -60,6 +60,9 @@ class ObjectStore {
   // Before the first request.
   void setDisk(std::unique_ptr<DiskQueue> disk) { disk_ = std::move(disk); }
   DiskQueue& disk() { return *disk_; }
+  // Asked about a file without a record. True: the object was synced and has not changed since, so
+  // no crash explains that, and requests fail with EIO.
+  std::function<bool(const ObjectId&)> mustHaveRecord;
 
   struct Slice {
     bool missing = false;             // no such object
@@ -174,7 +177,12 @@ class ObjectStore {
   // As destroy(), for a caller that does not repeat it: a crash leaves the object readable or gone.
   Task<Status> discard(ObjectId id);
   Task<Status> setMtime(ObjectId id, Time mtime);
-  // Durably rewrites a corrupt block. False: `data` does not match the block's checksum.
+  // Whether a request has found that the record and the file disagree about the size.
+  bool hasSizeConflict(ObjectId id) const;
+  // Also true for an object that is unusable.
+  bool hasFile(ObjectId id) const;
+  // Durably rewrites a corrupt block, and its checksum if a few bits of that have flipped.
+  // False: `data` does not match the block's checksum.
   Task<Result<bool>> restoreBlock(ObjectId id, uint64_t block, std::span<const std::byte> data);
 
   // For the scrubber: compares the blocks on the disk, not those in the page cache, with their
@@ -225,6 +233,9 @@ class ObjectStore {
     uint32_t writes = 0;         // in flight
     int fd = -1;
     uint64_t sizeBytes = 0;
+    // The size of the file, if it contradicts the record. Either may be wrong, so neither changes
+    // until the object is destroyed or truncated to 0. Only verified reads within both succeed.
+    std::optional<uint64_t> conflictingBytes;
     uint64_t version = 0;
     BlockSums sums;
     RangeLocks locks;
@@ -264,7 +275,9 @@ class ObjectStore {
   void forget(Object& object);
   void setFile(Object& object, int fd);
   void closeFile(Object& object);
-  Task<Status> ensureLoaded(Object& object);
+  enum class OnSizeConflict : uint8_t { kFail, kLoad };
+  Task<Status> ensureLoaded(Object& object, OnSizeConflict onConflict = OnSizeConflict::kFail);
+  Status checkSize(const Object& object) const;
   Task<Status> load(Object& object);
   Status loadRecord(Object& object, uint64_t fileBytes);
   void foundDirty(Object& object, uint64_t sizeBytes);
@@ -340,6 +353,8 @@ class ObjectStore {
 
   // -- object_store_replica.cc --
   Task<int> applyMtime(Object& object, timespec mtime);
+  Task<Status> correctChecksum(Object& object, uint64_t block, uint64_t checksum);
+  Task<Status> emptyIfConflicting(ObjectId id, Admission admission);
   uint64_t nextUsedBlock(const Object& object, uint64_t block);
 
   // -- object_store_sums.cc: sums made from files, and checked with them --

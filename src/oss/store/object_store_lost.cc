@@ -25,7 +25,7 @@ Task<Status> ObjectStore::markLost(ObjectId id) {
   if (isLost(*object)) co_return Done{};
   if (auto status = co_await ensureLoaded(*object); !status) co_return status;
   if (!object->missing()) {
-    if (object->dirty || object->version != 0) co_return Done{};
+    if (object->dirty || object->version != 0 || object->sizeBytes != 0) co_return Done{};
     // An interrupted replacement has created it empty, and the file has grown since.
     if (auto status = co_await destroy(id); !status) co_return status;
   }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cerrno>
 #include <cstring>
 
@@ -14,6 +15,22 @@
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
+
+namespace {
+
+// The checksums of different data are this close with a probability of 3 in 10^10.
+constexpr int kFlippedChecksumBitsMax = 8;
+
+}  // namespace
+
+bool ObjectStore::hasSizeConflict(ObjectId id) const {
+  const auto found = objects_.find(id);
+  return found != objects_.end() && found->second->conflictingBytes.has_value();
+}
+
+bool ObjectStore::hasFile(ObjectId id) const {
+  return access(pathOf(id).c_str(), F_OK) == 0;
+}
 
 Task<Result<ObjectStore::Checksums>> ObjectStore::checksums(ObjectId id, BlockRange blocks) {
   const Pin object(*this, stateOf(id));
@@ -157,7 +174,22 @@ Task<int> ObjectStore::applyMtime(Object& object, timespec mtime) {
   co_return error;
 }
 
-// The index is not touched, so a crash leaves the block either repaired or detectably corrupt.
+// The caller is alone with the object. The next sync stores the checksums of a dirty one.
+Task<Status> ObjectStore::correctChecksum(Object& object, uint64_t block, uint64_t checksum) {
+  spdlog::warn("{}: object {}, block {}: correcting its checksum in the index", name_,
+               objectIdHex(object.id), block);
+  object.sums.set(block, checksum);
+  if (object.dirty) co_return Done{};
+  object.sums.markStored();
+  IndexChange change{.kind = IndexChange::Kind::kClean,
+                     .object = object.id,
+                     .record = {.version = object.version, .sizeBytes = object.sizeBytes}};
+  const uint64_t chunk = chunkOfBlock(block);
+  change.chunks.emplace(chunk, BlockSums::stored(object.sums.chunks().at(chunk)));
+  co_return co_await commit(std::move(change));
+}
+
+// The block is not marked dirty, so a crash leaves the block either repaired or detectably corrupt.
 Task<Result<bool>> ObjectStore::restoreBlock(ObjectId id, uint64_t block,
                                              std::span<const std::byte> data) {
   const Pin object(*this, stateOf(id));
@@ -166,9 +198,14 @@ Task<Result<bool>> ObjectStore::restoreBlock(ObjectId id, uint64_t block,
   const uint64_t begin = block * kBlockBytes;
   if (object->missing() || begin >= object->sizeBytes) co_return false;
   if (auto status = ensureChunks(*object, block, block + 1); !status) co_return status.error();
-  if (data.size() != std::min(kBlockBytes, object->sizeBytes - begin) ||
-      object->sums.get(block) != blockSum(data.data(), data.size()))
+  const auto stored = object->sums.get(block);
+  const uint64_t checksum = blockSum(data.data(), data.size());
+  if (data.size() != std::min(kBlockBytes, object->sizeBytes - begin) || !stored ||
+      std::popcount(*stored ^ checksum) > kFlippedChecksumBitsMax)
     co_return false;
+  if (*stored != checksum)
+    if (auto status = co_await correctChecksum(*object, block, checksum); !status)
+      co_return status.error();
   struct stat before = {};
   if (fstat(object->fd, &before) != 0) co_return Errno(errno);
   if (auto status = co_await writeFully(object->fd, begin, data); !status) co_return status.error();
@@ -183,8 +220,37 @@ Task<Result<bool>> ObjectStore::restoreBlock(ObjectId id, uint64_t block,
   co_return true;
 }
 
+// A truncation to 0 needs neither size, and lets a user restore the file in place.
+Task<Status> ObjectStore::emptyIfConflicting(ObjectId id, Admission admission) {
+  const Pin object(*this, stateOf(id));
+  if (auto status = co_await ensureLoaded(*object, OnSizeConflict::kLoad); !status)
+    co_return status;
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  if (!object->conflictingBytes) co_return Done{};
+  if (auto status = mayChange(*object, admission); !status) co_return status;
+  // The record goes first. A crash then leaves a conflict with the size 0, or an empty object.
+  IndexChange change{.kind = IndexChange::Kind::kClean,
+                     .object = id,
+                     .record = {.version = object->version + 1},
+                     .dropEnd = ~uint64_t{0}};
+  if (auto status = co_await commit(std::move(change)); !status) co_return status;
+  ++object->version;
+  object->sizeBytes = object->atRestBlocks = 0;
+  object->sums = BlockSums();
+  int error = co_await disk_->call([fd = object->fd] { return ftruncate(fd, 0) == 0 ? 0 : errno; });
+  if (error == 0)
+    error = -co_await disk_->operate(
+        [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object->fd, IORING_FSYNC_DATASYNC); });
+  if (error != 0) co_return Errno(error);
+  object->conflictingBytes.reset();
+  co_return Done{};
+}
+
 Task<Status> ObjectStore::cut(ObjectId id, uint64_t sizeBytes, Admission admission) {
+  const Pin object(*this, stateOf(id));
   auto figures = co_await stat(id);
+  if (object->conflictingBytes && sizeBytes == 0)
+    co_return co_await emptyIfConflicting(id, admission);
   if (!figures) co_return figures.error();
   if (figures->lost) {
     if (sizeBytes != 0) co_return Done{};  // what remains is still lost

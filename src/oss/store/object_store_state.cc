@@ -136,14 +136,24 @@ void ObjectStore::closeFile(Object& object) {
   openFiles_.erase(object.inOpenFiles);
 }
 
-Task<Status> ObjectStore::ensureLoaded(Object& object) {
-  if (object.fd >= 0 || object.presence == Object::Presence::kMissing) co_return Done{};
-  co_await object.loading.acquire();
+Task<Status> ObjectStore::ensureLoaded(Object& object, OnSizeConflict onConflict) {
+  const auto isLoaded = [&] {
+    return object.fd >= 0 || object.presence == Object::Presence::kMissing;
+  };
   Status status = Done{};
-  if (object.fd < 0 && object.presence != Object::Presence::kMissing)
-    status = co_await load(object);
-  object.loading.release();
-  co_return status;
+  if (!isLoaded()) {
+    co_await object.loading.acquire();
+    if (!isLoaded()) status = co_await load(object);
+    object.loading.release();
+  }
+  co_return status && onConflict == OnSizeConflict::kFail ? checkSize(object) : status;
+}
+
+Status ObjectStore::checkSize(const Object& object) const {
+  if (!object.conflictingBytes) return Done{};
+  spdlog::error("{}: object {} is corrupt: the index records {} bytes, but its file has {}", name_,
+                objectIdHex(object.id), object.sizeBytes, *object.conflictingBytes);
+  return Errno(EIO);
 }
 
 Task<Status> ObjectStore::load(Object& object) {
@@ -188,6 +198,11 @@ Task<Status> ObjectStore::load(Object& object) {
 Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
   auto found = reader_.find(object.id);
   if (!found && found.error() != Errno(ENOENT)) return found.error();
+  if (!found && mustHaveRecord && mustHaveRecord(object.id)) {
+    spdlog::error("{}: object {} has a file, but its record is missing from the index", name_,
+                  objectIdHex(object.id));
+    return Errno(EIO);
+  }
   BlockSet changed;
   if (found && found->record.dirty) {
     auto list = reader_.sums(object.id, kDirtyListChunk);
@@ -203,16 +218,14 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
   }
   auto& record = found->record;
   uint64_t least = unchangedBytes(record, changed);
-  if (record.dirty ? fileBytes < least : fileBytes != least)
-    spdlog::error("{}: object {} should have {} bytes, but its file has {}", name_,
-                  objectIdHex(object.id), least, fileBytes);
+  if (record.dirty ? fileBytes < least : fileBytes != least) object.conflictingBytes = fileBytes;
   object.version = record.version;
   object.atRestBlocks = blocksOf(record.sizeBytes);
-  if (record.dirty) {
+  if (record.dirty && !object.conflictingBytes) {
     for (BlockRange range : changed.ranges()) object.sums.doubt(range);
     object.sums.doubt({object.atRestBlocks});
     object.marked = std::move(changed);
-    foundDirty(object, std::max(fileBytes, least));
+    foundDirty(object, fileBytes);
     return Done{};
   }
   object.sizeBytes = record.sizeBytes;

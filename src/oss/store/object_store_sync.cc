@@ -443,6 +443,7 @@ Task<Status> ObjectStore::destroyHeld(Object& object) {
   closeFile(object);
   setClean(object);
   object.sums = BlockSums();
+  object.conflictingBytes.reset();
   unproven_.erase(object.id);
   object.presence = Object::Presence::kMissing;
   // Also when it was gone already: a server that was killed may not have come to this. What this

@@ -2,10 +2,12 @@
 
 replicas.py compare CLUSTER COPIES [--without OST]...   fails unless each object has COPIES equal files
 replicas.py flip FILE OFFSET                            flips one bit
+replicas.py corrupt-record FILE FAULT                   corrupts the object's record in the index of a stopped OST
 """
 
 import argparse
 import hashlib
+import re
 import sys
 from collections import defaultdict
 from pathlib import Path
@@ -49,6 +51,27 @@ def flip(args):
         file.write(bytes([byte ^ 1]))
 
 
+def corrupt_record(args):
+    """See docs/formats/ost.md. Only one match is in a live page of LMDB; the others are in freed ones."""
+    size = args.file.stat().st_size
+    index = args.file.parents[3] / "index/data.mdb"
+    # A node of LMDB has the length of the key, the key and the value.
+    start = b"\x10\0" + bytes.fromhex(args.file.name) + b"\1" + bytes(7)
+    with index.open("r+b") as file:
+        records = list(re.finditer(re.escape(start) + b".{16}(.{16})", file.read(), re.S))
+        if not records:
+            sys.exit(f"{index} has no clean record of {args.file.name}")
+        for record in records:
+            offset, data = {
+                "missing": (0, b"\x0f"),
+                "smaller": (len(start) + 8, (size // 3).to_bytes(8, "little")),
+                "larger": (len(start) + 8, (size | 1 << 30).to_bytes(8, "little")),
+                "checksum": (len(start) + 24, bytes([record[1][8] ^ 1])),
+            }[args.fault]
+            file.seek(record.start() + offset)
+            file.write(data)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     verbs = parser.add_subparsers(required=True)
@@ -61,6 +84,10 @@ def main():
     verb.add_argument("file")
     verb.add_argument("offset", type=int)
     verb.set_defaults(run=flip)
+    verb = verbs.add_parser("corrupt-record")
+    verb.add_argument("file", type=Path)
+    verb.add_argument("fault", choices=["missing", "smaller", "larger", "checksum"])
+    verb.set_defaults(run=corrupt_record)
     args = parser.parse_args()
     args.run(args)
 

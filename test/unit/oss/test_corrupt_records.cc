@@ -1,0 +1,97 @@
+// What the store does when an object's record contradicts its file.
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <future>
+
+#include "store_fixture.h"
+
+namespace trainfs::corrupt_records_test {
+
+using namespace trainfs::oss;
+
+constexpr uint64_t kSizeBytes = 3 * kBlockBytes;
+
+struct SyncedObject : StoreFixture {
+  SyncedObject() {
+    REQUIRE(write(id, 0, data) == 0);
+    REQUIRE(sync(id) == 0);
+  }
+
+  void corrupt(IndexChange change) {
+    change.object = id;
+    std::promise<int> done;
+    index().change(std::move(change), [&](int error) { done.set_value(error); });
+    REQUIRE(done.get_future().get() == 0);
+    reopen();
+  }
+  void setRecord(ObjectRecord record) {
+    corrupt({.kind = IndexChange::Kind::kClean, .record = record});
+  }
+  int cut(uint64_t sizeBytes) {
+    return wait(store().cut(id, sizeBytes, admission())).errnoOrZero();
+  }
+
+  const ObjectId id = objectNumber(1);
+  const Bytes data = Bytes(kSizeBytes, std::byte{7});
+};
+
+TEST_CASE_METHOD(SyncedObject, "a record with a wrong size gives EIO and costs no data") {
+  const auto sizeBytes =
+      GENERATE(as<uint64_t>(), 0, kBlockBytes, kSizeBytes - 1, kSizeBytes + 1, 1ULL << 63);
+  const bool dirty = GENERATE(false, true) && sizeBytes > kSizeBytes;
+  setRecord({.dirty = dirty, .version = 1, .sizeBytes = sizeBytes, .changed = {0, 1}});
+  CHECK(read(id, 0, kSizeBytes + 1).error == EIO);
+  CHECK(read(id, 0, 100).error == (sizeBytes == 0 ? EIO : 0));
+  CHECK(write(id, 0, Bytes(kBlockBytes)) == EIO);
+  CHECK(punch(id, {0, kBlockBytes}).errnoOrZero() == EIO);
+  CHECK(cut(kBlockBytes) == EIO);
+  CHECK(sync(id) == EIO);
+  CHECK(wait(store().stat(id)).errnoOrZero() == EIO);
+  CHECK(wait(store().lend(id)).errnoOrZero() == EIO);
+  CHECK(wait(store().checksums(id, {0, 1})).errnoOrZero() == EIO);
+  CHECK(wait(store().cleanAll()));
+  setRecord({.version = 1, .sizeBytes = kSizeBytes});
+  CHECK(read(id, 0, kSizeBytes, true).data == data);
+}
+
+TEST_CASE_METHOD(SyncedObject, "an object with a wrong size can be replaced") {
+  setRecord({.version = 1, .sizeBytes = GENERATE(as<uint64_t>(), 0, kBlockBytes, 1ULL << 63)});
+  REQUIRE(sync(id) == EIO);
+  SECTION("after a truncation to 0") {
+    REQUIRE(cut(0) == 0);
+  }
+  SECTION("after its destruction") {
+    REQUIRE(wait(store().destroy(id)));
+  }
+  REQUIRE(write(id, kBlockBytes, Bytes(10)) == 0);
+  REQUIRE(sync(id) == 0);
+  reopen();
+  CHECK(read(id, 0, kSizeBytes, true).data == Bytes(kBlockBytes + 10));
+}
+
+TEST_CASE_METHOD(SyncedObject, "a file that must have a record gets no new checksums") {
+  corrupt({.kind = IndexChange::Kind::kRemove});
+  store().mustHaveRecord = [](const ObjectId&) { return true; };
+  CHECK(read(id, 0, 100).error == EIO);
+  CHECK(write(id, 0, Bytes(10)) == EIO);
+  CHECK(wait(store().cleanLeftover(id)).errnoOrZero() == EIO);
+  reopen();
+  CHECK(read(id, 0, kSizeBytes, true).data == data);
+}
+
+TEST_CASE_METHOD(SyncedObject, "only the right data corrects a checksum with a flipped bit") {
+  auto checksums = sumsOf(0, data);
+  checksums[1] ^= 0x100;
+  corrupt({.kind = IndexChange::Kind::kClean,
+           .record = recordOf(*this, id),
+           .chunks = {{0, checksums}}});
+  if (GENERATE(false, true)) REQUIRE(write(id, 0, Bytes(1, data[0])) == 0);
+  CHECK_FALSE(*wait(store().restoreBlock(id, 1, Bytes(kBlockBytes))));
+  CHECK(read(id, 0, kSizeBytes, true).error == EIO);
+  CHECK(*wait(store().restoreBlock(id, 1, std::span(data).first(kBlockBytes))));
+  REQUIRE(sync(id) == 0);
+  reopen();
+  CHECK(read(id, 0, kSizeBytes, true).data == data);
+}
+
+}  // namespace trainfs::corrupt_records_test
