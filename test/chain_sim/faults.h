@@ -18,6 +18,7 @@ class Faults {
   // Each fault ends by itself after a random time.
   void inject(Node& node);
   void rot(Node& node);
+  void wipe(Node& node);  // at most one in a schedule
   void endAll();
   // Kills the server or cuts its power. Once the random faults have ended, it stays down for
   // `time`.
@@ -52,7 +53,6 @@ class Faults {
   void partition(Node& node, uint32_t from, bool fromMdt);
   void failOver();
   void fill(Node& node);
-  void wipe(Node& node);
 
   Cluster& cluster_;
   World& world_;

@@ -240,6 +240,7 @@ void Schedule::run() {
   heal();
   if (world_.failure.empty() && world_.chance(20)) failDisk();
   if (world_.failure.empty() && world_.chance(50)) rotIndex();
+  if (world_.failure.empty() && !hasRot && world_.chance(10)) rebuildIntoReserve();
   if (world_.tracing) traceState();
 }
 
@@ -309,6 +310,26 @@ void Schedule::rotIndex() {
         disk.records.at(object.id).record.sizeBytes != kBorders[disk.find(object.id)->cells])
       world_.fail(text("invariant 5: OST %u keeps a record with a wrong size", member.ost));
   }
+}
+
+// A disk is lost while all OSTs are between their two reserves. The rebuild must wait for space.
+void Schedule::rebuildIntoReserve() {
+  for (Node& node : cluster_.nodes) {
+    node.disk.roomyBytes = 4500 * kMiB;
+    faults_.start(node);  // crashWithRot() may have kept the spare OST down
+  }
+  faults_.wipe(faults_.victim());
+  const auto copiesWithData = [&] {
+    return std::ranges::count_if(cluster_.nodes, [&](const Node& node) {
+      const auto file = node.disk.find(cluster_.objects.front().id);
+      return file && std::ranges::max(file->values) != 0;
+    });
+  };
+  const auto before = copiesWithData();
+  advance(20s);
+  if (copiesWithData() > before) world_.fail("a rebuild has used the reserve of an OST");
+  for (Node& node : cluster_.nodes) node.disk.roomyBytes = Disk::kRoomyBytesMax;
+  heal();
 }
 
 // ---- invariants 1 to 4, on the disks ----

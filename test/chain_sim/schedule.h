@@ -37,6 +37,7 @@ class Schedule {
   void crashWithRot();
   void failDisk();
   void rotIndex();
+  void rebuildIntoReserve();
   void heal();
   void checkReplicas();
   void checkEqual();

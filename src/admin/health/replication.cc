@@ -11,6 +11,7 @@
 #include "admin/output/durations.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
+#include "striping/rebuild_space.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -63,6 +64,7 @@ class ReplicationDiagnosis {
   void checkOutages();
   void checkRedundancy();
   void checkObstacles();
+  void checkRebuildSpace();
   void checkScrub();
 
   std::vector<HealthFinding> findings;
@@ -184,6 +186,24 @@ void ReplicationDiagnosis::checkObstacles() {
         "when the work is done: tfs ost maintenance OST off " + source_);
 }
 
+void ReplicationDiagnosis::checkRebuildSpace() {
+  std::set<uint32_t> full;
+  for (const auto& row : status_.chains) {
+    for (const auto& member : row.members) {
+      if (!member.isNew || member.serves() || member.leaving) continue;
+      const auto* ost = findOst(status_, member.ost);
+      if (ost != nullptr && ost->isWritable() && ost->totalBytes != 0 &&
+          !hasSpaceForRebuild(ost->totalBytes, ost->availableBytes))
+        full.insert(member.ost);
+    }
+  }
+  if (full.empty()) return;
+  add(summary_.pending() != 0 ? Severity::kDegraded : Severity::kNotice, "rebuild_lacks_space",
+      "a rebuild waits for free space on " + ostList(full),
+      "the missing copies are not restored; the remaining space is reserved for jobs",
+      "remove files or add OSTs, and the rebuild continues by itself; see: tfs df -h " + source_);
+}
+
 void ReplicationDiagnosis::checkScrub() {
   std::set<uint32_t> osts;
   uint64_t corrupt = 0;
@@ -231,6 +251,7 @@ std::vector<HealthFinding> diagnoseReplication(const Mount& mount, const Cluster
   diagnosis.checkOutages();
   diagnosis.checkRedundancy();
   diagnosis.checkObstacles();
+  diagnosis.checkRebuildSpace();
   diagnosis.checkScrub();
   return std::move(diagnosis.findings);
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "oss/chain/head.h"
+#include "striping/rebuild_space.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/object_id.h"
 
@@ -14,7 +15,7 @@ namespace trainfs::oss {
 
 namespace {
 
-constexpr uint64_t kCopyBlocks = 16;
+constexpr uint64_t kCopyBlocks = kResyncWriteBytesMax / kBlockBytes;
 
 uint64_t sumAt(const PeerReply& checksums, size_t block) {
   return block < checksums.words.size() ? checksums.words[block] : zeroBlockSum();

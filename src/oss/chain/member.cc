@@ -6,7 +6,7 @@
 #include <cstring>
 #include <utility>
 
-#include "protocol/space_reserve.h"
+#include "striping/rebuild_space.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -43,6 +43,12 @@ Admission untilFinished() {
 
 uint8_t presenceFlags(bool exists, bool lost = false) {
   return (exists ? kPeerExists : 0) | (lost ? kPeerLost : 0);
+}
+
+// A member that only catches up gets what the jobs have written, so it may use their reserve.
+bool isRebuildWrite(const ChainEpoch& epoch, const PeerRequest& request) {
+  return request.op == PeerOp::kWrite && (request.flags & kPeerResyncs) != 0 &&
+         epoch.row.find(epoch.path[epoch.position])->isNew;
 }
 
 }  // namespace
@@ -239,7 +245,9 @@ Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request)
   } else {
     const LocalChange running(epoch);
     if (epoch.ended) co_return PeerReply{.error = ESTALE};
-    status = co_await change(epoch, request, reply);
+    auto changing = isRebuildWrite(epoch, request) ? writeForRebuild(epoch, request, reply)
+                                                   : change(epoch, request, reply);
+    status = co_await changing;
   }
   if ((request.flags & kPeerResyncs) != 0) {
     board.statistics.resyncReceivedBytes += request.data.size();
@@ -308,6 +316,25 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
     default:
       co_return co_await putCorrupt(request, admission);
   }
+}
+
+// ENOSPC makes the member resign. MDT0 then admits it again with back-off, or chooses another OST.
+Task<Status> Member::writeForRebuild(ChainEpoch& epoch, const PeerRequest& request,
+                                     PeerReply& reply) {
+  // Before the measurement, so that a write is counted twice at worst, and is never missed.
+  const uint64_t inFlightBytes = board.rebuildingBytes.fetch_add(request.data.size());
+  const auto found = space();
+  Status status = Errno(ENOSPC);
+  if (!found || hasSpaceForRebuild(found->totalBytes,
+                                   std::max(found->availableBytes, inFlightBytes) - inFlightBytes))
+    status = co_await change(epoch, request, reply);
+  else
+    spdlog::warn(
+        "{}: chain {}: the rebuild waits for free space, because the last {} MiB are reserved for "
+        "jobs; remove files or add an OST",
+        name, chainName(epoch.row.id), spillReserveBytes(found->totalBytes) / kMiB);
+  board.rebuildingBytes -= request.data.size();
+  co_return status;
 }
 
 Task<Status> Member::clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {

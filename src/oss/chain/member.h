@@ -132,6 +132,7 @@ class Member : public MemberContext {
   Task<PeerReply> applyHere(ChainEpoch& epoch, const PeerRequest& request);
   bool maySkip(const ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
+  Task<Status> writeForRebuild(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);

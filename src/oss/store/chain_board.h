@@ -113,6 +113,7 @@ class ChainBoard {
   bool hasMoreUrgentResync(const ChainEpoch& epoch, uint32_t workers) const;
 
   ChainStatistics statistics;
+  std::atomic<uint64_t> rebuildingBytes{0};  // that all workers are writing for rebuilds now
 
  private:
   struct Entry {

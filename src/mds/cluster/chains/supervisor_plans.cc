@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "mds/cluster/chains/supervisor.h"
+#include "striping/rebuild_space.h"
 
 namespace trainfs::mds::chains {
 
@@ -132,7 +133,8 @@ Sites Supervisor::targetsFor(const ChainRow& row, SitesByPool& cache) const {
     const Pool* pool = findPool(row.pool);
     at->second = sitesOf(pool != nullptr && !pool->osts.empty() ? pool : nullptr);
     std::erase_if(at->second, [&](const Site* site) {
-      return site->spareBytes() == 0 || site->chains >= kMembershipsMax || inMaintenance(site->ost);
+      return !hasSpaceForRebuild(site->totalBytes, site->availableBytes) ||
+             site->chains >= kMembershipsMax || inMaintenance(site->ost);
     });
   }
   return at->second;
