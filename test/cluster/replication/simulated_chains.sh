@@ -6,8 +6,9 @@ sim=$build/test/chain_sim/chain_sim
 "$sim" --seed "$seed" --seeds "$(by_form 300 5000)"
 
 # Rare schedules with votes: a read error, a write error, a removal during a tie, a late member after kills, a full disk,
-# a rebuild just before the third copy returns, the removal of an object whose vote has failed, and a scrub that outlasts its epoch.
-for rare in 605 420 6305 106004 107864 143695 147548 5512316; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
+# a rebuild just before the third copy returns, the removal of an object whose vote has failed, a scrub that outlasts its epoch,
+# and a last member that was asked to resign.
+for rare in 605 420 6305 106004 107864 143695 147548 5512316 22986; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
 
 # The simulator notices each rule that is weakened.
 for rule in activation verifier lease open-marks owed-marks owed-epochs flush $(by_form "" old-report); do

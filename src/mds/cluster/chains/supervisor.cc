@@ -320,8 +320,11 @@ bool Supervisor::interrupt(ChainRow& row, ChainNotes& notes, Instant now) {
 // One member resigns at a time. Otherwise two that cannot reach each other would both do so.
 bool Supervisor::complain(ChainRow& row, uint32_t sender, uint32_t suspect, Instant now) {
   const auto* accused = row.find(suspect);
+  // The last serving member does not resign, even if it was asked to.
+  const bool isResigning =
+      row.serving() > 1 && std::ranges::any_of(row.members, &ChainMember::mustResign);
   if (accused == nullptr || suspect == sender || !accused->getsChanges() ||
-      !stateOf(suspect).isUp() || std::ranges::any_of(row.members, &ChainMember::mustResign))
+      !stateOf(suspect).isUp() || isResigning)
     return false;
   auto& complaints = notes_[row.id.value].complaints;
   const auto earlier = complaints.find(sender);
