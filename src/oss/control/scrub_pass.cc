@@ -26,12 +26,12 @@ ScrubPass::ScrubPass(Ost& ost, Workers workers, ScrubRecord record, Owner owner,
 void ScrubPass::run() {
   if (record_.status.objectsTotal == 0) {
     uint64_t total = 0;
-    forEachObject({}, [&](const ObjectId&) { ++total; });
+    forEachObject({}, [&](const ObjectId&, bool) { ++total; });
     record_.status.objectsTotal = total;
   }
   const auto position = encodeObjectId(record_.object);
   forEachObject({position.begin(), position.end()},
-                [&](const ObjectId& object) { scrubObject(object); });
+                [&](const ObjectId& object, bool hasRecord) { scrubObject(object, hasRecord); });
   if (uncompared_ > 0)
     spdlog::warn(
         "{}: scrub: {} objects match their checksums, but could not be compared with "
@@ -39,7 +39,7 @@ void ScrubPass::run() {
         ost_.name, uncompared_);
 }
 
-void ScrubPass::forEachObject(std::string from, const std::function<void(const ObjectId&)>& visit) {
+void ScrubPass::forEachObject(std::string from, const Visit& visit) {
   ObjectIndex::Reader reader(*ost_.index);
   while (true) {
     const auto keys = reader.keys({}, from, kPageKeys);
@@ -49,9 +49,9 @@ void ScrubPass::forEachObject(std::string from, const std::function<void(const O
     for (const auto& key : *keys) {
       // The marks of chains follow all records, and reveal the replicas that have lost theirs.
       const auto settled = ChainMarks::settledObjectOf(reader, key);
-      if (settled && reader.find(*settled).errnoOrZero() == ENOENT) visit(*settled);
+      if (settled && reader.find(*settled).errnoOrZero() == ENOENT) visit(*settled, false);
       if (key.size() == kObjectIdBytes)
-        visit(decodeObjectId(reinterpret_cast<const uint8_t*>(key.data())));
+        visit(decodeObjectId(reinterpret_cast<const uint8_t*>(key.data())), true);
     }
     if (keys->size() < kPageKeys) return;
     from = keys->back() + '\0';
@@ -59,13 +59,16 @@ void ScrubPass::forEachObject(std::string from, const std::function<void(const O
   }
 }
 
-void ScrubPass::scrubObject(const ObjectId& object) {
-  if (object != record_.object) {
+// Replicas without a record come last and out of order, so they do not move the stored position.
+void ScrubPass::scrubObject(const ObjectId& object, bool hasRecord) {
+  uint64_t unstoredBlock = 0;
+  uint64_t& nextBlock = hasRecord ? record_.nextBlock : unstoredBlock;
+  if (hasRecord && object != record_.object) {
     record_.object = object;
-    record_.nextBlock = 0;
+    nextBlock = 0;
   }
-  if (record_.nextBlock == ScrubRecord::kObjectDone) return;
-  Finding finding = verifyData(object);
+  if (nextBlock == ScrubRecord::kObjectDone) return;
+  Finding finding = verifyData(object, nextBlock);
   if (finding == Finding::kFine || finding == Finding::kRepaired)
     finding = std::max(finding, compareCopies(object));
 
@@ -77,17 +80,17 @@ void ScrubPass::scrubObject(const ObjectId& object) {
       status.corruptObjects.push_back(object);
   }
   status.objectsTotal = std::max(status.objectsTotal, ++status.objectsDone);
-  record_.nextBlock = ScrubRecord::kObjectDone;
+  nextBlock = ScrubRecord::kObjectDone;
   owner_.progress(record_);
 }
 
-ScrubPass::Finding ScrubPass::verifyData(const ObjectId& object) {
+ScrubPass::Finding ScrubPass::verifyData(const ObjectId& object, uint64_t& nextBlock) {
   bool repaired = false;
   uint32_t corruptPieces = 0;
   int error = 0;
   // The end never moves up, or a fast writer could hold the pass for ever.
   uint64_t end = ObjectStore::kNoBlock;
-  for (uint64_t block = record_.nextBlock; block < end && corruptPieces < kCorruptPiecesMax;) {
+  for (uint64_t block = nextBlock; block < end && corruptPieces < kCorruptPiecesMax;) {
     const ScrubStep step = verifyPiece(object, block);
     if (step.absent) {
       pace(kStepBytesLeast);
@@ -102,7 +105,7 @@ ScrubPass::Finding ScrubPass::verifyData(const ObjectId& object) {
     block = step.nextBlock;
     end = std::min(end, step.endBlock);
     // A pass that resumes must find the corruption again, because it is not counted yet.
-    if (error == 0) record_.nextBlock = block;
+    if (error == 0) nextBlock = block;
     record_.status.bytesDone += step.bytes;
     pace(std::max(step.bytes, kStepBytesLeast));
   }

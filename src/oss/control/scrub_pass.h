@@ -32,6 +32,7 @@ class ScrubPass {
  private:
   using Clock = std::chrono::steady_clock;
   using Step = std::function<Task<ScrubStep>(DataWorker&, uint32_t ost)>;
+  using Visit = std::function<void(const ObjectId&, bool hasRecord)>;
   // In ascending order of severity.
   enum class Finding : uint8_t { kAbsent, kFine, kRepaired, kCorrupt };
 
@@ -41,9 +42,9 @@ class ScrubPass {
   static constexpr std::chrono::milliseconds kPoll{200};
   static constexpr std::chrono::minutes kRetryTimeout{2};
 
-  void forEachObject(std::string from, const std::function<void(const ObjectId&)>& visit);
-  void scrubObject(const ObjectId& object);
-  Finding verifyData(const ObjectId& object);
+  void forEachObject(std::string from, const Visit& visit);
+  void scrubObject(const ObjectId& object, bool hasRecord);
+  Finding verifyData(const ObjectId& object, uint64_t& nextBlock);
   ScrubStep verifyPiece(const ObjectId& object, uint64_t block);
   Finding compareCopies(const ObjectId& object);
 
