@@ -241,6 +241,10 @@ void Schedule::run() {
   if (world_.failure.empty() && world_.chance(20)) failDisk();
   if (world_.failure.empty() && world_.chance(50)) rotIndex();
   if (world_.failure.empty() && !hasRot && world_.chance(10)) rebuildIntoReserve();
+  const bool isIntact = std::ranges::none_of(
+      cluster_.objects, [](const Object& object) { return object.rotted || object.unrepairable; });
+  if (world_.failure.empty() && isIntact && world_.chance(30)) rotIndexOfAbsentMember();
+  if (world_.failure.empty() && isIntact && world_.chance(30)) rotIndexOfLoneHead();
   if (world_.tracing) traceState();
 }
 
@@ -329,6 +333,56 @@ void Schedule::rebuildIntoReserve() {
   advance(20s);
   if (copiesWithData() > before) world_.fail("a rebuild has used the reserve of an OST");
   for (Node& node : cluster_.nodes) node.disk.roomyBytes = Disk::kRoomyBytesMax;
+  heal();
+}
+
+// The first member returns with a size conflict on an object that its resync does not list, and
+// gets a write of it. It must not become the head with a part of the object.
+void Schedule::rotIndexOfAbsentMember() {
+  Object& object = cluster_.objects.front();
+  Node& node = cluster_.nodes[mdt_.row(object.chain).head()->ost];
+  if (cluster_.objects.size() == 1 || !node.disk.find(object.id)) return;
+  faults_.crash(node, cluster_.term + 5s);
+  world_.trace("FAULT: the record of object %u on OST %u is too long", object.number, node.ost);
+  node.disk.records.at(object.id).record.sizeBytes += kGiB;
+  for (int i = 0; i < 3; ++i) clients_.startChange(cluster_.objects.back(), oss::PeerOp::kWrite);
+  advance(cluster_.term + 5s + world_.upTo(300ms));
+  clients_.startChange(object, oss::PeerOp::kWrite);
+  healAndVerify(object);
+}
+
+// All members crash, and the first to return has a corrupt record. The object may be open, and
+// another member may need a rebuild. No request may fail.
+void Schedule::rotIndexOfLoneHead() {
+  Object& object = cluster_.objects.front();
+  const auto path = mdt_.row(object.chain).path();
+  Node& head = cluster_.nodes[path.front()];
+  if (!head.disk.find(object.id)) return;
+  for (Node& node : cluster_.nodes) faults_.start(node);
+  const bool isOpen = world_.chance(50);
+  if (isOpen) clients_.startChange(object, oss::PeerOp::kWrite);
+  advance(50ms);
+  for (const uint32_t ost : path)
+    faults_.crash(cluster_.nodes[ost], (ost == head.ost ? 2 : 4) * cluster_.term);
+  world_.trace("FAULT: the record of object %u on OST %u is corrupt", object.number, head.ost);
+  uint64_t& sizeBytes = head.disk.records.at(object.id).record.sizeBytes;
+  if (isOpen)
+    sizeBytes += kGiB;
+  else if (world_.chance(50))
+    sizeBytes = kBorders[world_.between(0, kCells)];
+  else
+    head.disk.records.erase(object.id);
+  if (world_.chance(50)) faults_.wipe(cluster_.nodes[path.back()]);
+  if (world_.chance(30)) clients_.startChange(object, oss::PeerOp::kCut);
+  advance(5 * cluster_.term);
+  clients_.verify(object, head);
+  healAndVerify(object);
+}
+
+void Schedule::healAndVerify(Object& object) {
+  heal();
+  for (const auto& member : mdt_.row(object.chain).members)
+    if (world_.failure.empty()) clients_.verify(object, cluster_.nodes[member.ost]);
   heal();
 }
 

@@ -38,6 +38,9 @@ class Schedule {
   void failDisk();
   void rotIndex();
   void rebuildIntoReserve();
+  void rotIndexOfAbsentMember();
+  void rotIndexOfLoneHead();
+  void healAndVerify(Object& object);
   void heal();
   void checkReplicas();
   void checkEqual();

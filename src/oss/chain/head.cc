@@ -200,6 +200,8 @@ Task<Status> Head::checkEdges(const PeerRequest& request) {
   if (request.op == PeerOp::kSync || request.op == PeerOp::kDestroy) co_return Done{};
   const FileRange range{request.offsetBytes, request.lengthBytes};
   if (co_await member_.store.checkEdges(object, range)) co_return Done{};
+  const bool empties = request.op == PeerOp::kCut && range.offsetBytes == 0;
+  if (empties && member_.store.hasSizeConflict(object)) co_return Done{};
   const auto figures = co_await member_.store.stat(object);
   const uint64_t sizeBytes = figures ? figures->sizeBytes : 0;
   if (request.op == PeerOp::kCut && figures && range.offsetBytes >= sizeBytes) co_return Done{};

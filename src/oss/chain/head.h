@@ -83,6 +83,7 @@ class Head : public std::enable_shared_from_this<Head> {
     size_t position = 0;
     uint8_t flags = 0;        // of its requests
     bool voteFailed = false;  // the head's unproven blocks are still undecided
+    bool mayReplace = false;  // the member cannot begin to serve before this copy has ended
     uint64_t sentBytes = 0;
     std::chrono::microseconds pause{0};  // that the rebuild rate demands
   };

@@ -78,7 +78,7 @@ Task<Status> Head::activate() {
 Task<Status> Head::reconcile(Copy& copy) {
   bool targetIsBroken = false;
   const Status status = co_await reconcileOnce(copy, targetIsBroken);
-  if (!targetIsBroken) co_return status;
+  if (!targetIsBroken || !copy.mayReplace) co_return status;
   if (auto active = co_await activate(); !active) co_return active;
   {
     const auto order = co_await lock(copy.object, Mode::kSync, {});
@@ -106,7 +106,17 @@ Task<Status> Head::reconcileUnreadable(Copy& copy, const PeerReply& own, const P
     if (co_await member_.giveUp(*epoch_, copy.object, EIO) == ESTALE) co_return Errno(ESTALE);
   // The object is not lost if the whole disk fails: the disk may come back.
   if (!own.lost() && !co_await member_.store.disk().isReadable()) co_return Errno(EAGAIN);
-  if (!theyHaveData) co_return Done{};
+  if (!theyHaveData) {
+    if (!member_.store.hasFile(copy.object)) co_return Done{};
+    if (co_await member_.store.stat(copy.object)) co_return Done{};
+    // With a placeholder the member would serve, and this OST could then delete the only data.
+    spdlog::error(
+        "{}: chain {}: object {} has a file here, but cannot be loaded; OST {} cannot serve the "
+        "chain until the file is removed or this copy is restored",
+        member_.name, chainName(epoch_->row.id), objectIdHex(copy.object),
+        epoch_->path[copy.position]);
+    co_return Errno(EIO);
+  }
   spdlog::error(
       "{}: chain {}: object {} is unreadable here, and OST {} has only a copy that may be stale; "
       "that OST cannot serve the chain until the file is removed or this copy is restored",

@@ -207,8 +207,11 @@ Task<> Head::resyncOne(Batch& batch, size_t index, Pass& pass) {
     Permits& ofTarget = member_.shareOf(epoch_->path[position]).resyncing;
     co_await ofTarget.acquire();
     co_await member_.resyncing.acquire();
-    Copy copy{
-        .object = object, .position = position, .flags = kPeerResyncs, .voteFailed = voteFailed};
+    Copy copy{.object = object,
+              .position = position,
+              .flags = kPeerResyncs,
+              .voteFailed = voteFailed,
+              .mayReplace = true};
     done = !epoch_->ended && (co_await reconcile(copy)).ok() && done;
     member_.resyncing.release();
     ofTarget.release();

@@ -45,10 +45,11 @@ uint8_t presenceFlags(bool exists, bool lost = false) {
   return (exists ? kPeerExists : 0) | (lost ? kPeerLost : 0);
 }
 
-// A member that only catches up gets what the jobs have written, so it may use their reserve.
+// A member that only catches up gets what the jobs have written, so it may use their reserve. So
+// may a rebuild without which the jobs cannot write to the chain at all.
 bool isRebuildWrite(const ChainEpoch& epoch, const PeerRequest& request) {
   return request.op == PeerOp::kWrite && (request.flags & kPeerResyncs) != 0 &&
-         epoch.row.find(epoch.path[epoch.position])->isNew;
+         epoch.row.find(epoch.path[epoch.position])->isNew && epoch.row.isWritable();
 }
 
 }  // namespace
@@ -205,17 +206,46 @@ Task<PeerReply> Member::apply(ChainEpoch& epoch, PeerRequest request) {
 
 Task<int> Member::giveUp(ChainEpoch& epoch, ObjectId object, int error) {
   if (epoch.ended) co_return ESTALE;
-  if (epoch.serves() && epoch.serving == 1) co_return error;
+  if (epoch.serves() && epoch.serving == 1) {
+    if (!store.hasSizeConflict(object) && !store.lacksRecord(object)) co_return error;
+    if (co_await recoverAlone(epoch, object)) board.report(epoch, ChainReport::Kind::kInterrupted);
+    co_return epoch.ended ? ESTALE : error;
+  }
   spdlog::error("{}: chain {}: object {}: {}; leaving the chain to be resynced", name,
                 chainName(epoch.row.id), objectIdHex(object), std::strerror(error));
   if (object != ObjectId{}) {
     // The mark makes the resync look at the object. If the index has failed too, the next request
     // for the object fails again.
     const LocalChange running(epoch);
-    if (!epoch.ended) (void)co_await marks.open(epoch.row.id, object);
+    if (!epoch.ended) {
+      const Status opened = co_await marks.open(epoch.row.id, object);
+      if (opened && store.hasSizeConflict(object)) awaitingResync_[object] = epoch.row.epoch;
+    }
   }
   board.resign(epoch);
   co_return ESTALE;
+}
+
+// No other member can replace this replica, whose record is missing or has a size conflict. True:
+// it is usable again. The open mark makes the next epoch vote on it and reconcile it.
+Task<bool> Member::recoverAlone(ChainEpoch& epoch, ObjectId object) {
+  if (store.lacksRecord(object)) {
+    const LocalChange running(epoch);
+    if (epoch.ended || !marks.isSettled(object)) co_return false;
+    co_return (co_await marks.open(epoch.row.id, object)).ok();
+  }
+  const PeerRequest request{
+      .op = PeerOp::kChecksums, .flags = kPeerReconciles, .object = object, .lengthBytes = 1};
+  std::vector<uint64_t> sizesBytes;
+  for (size_t position = 1; position < epoch.path.size(); ++position) {
+    const auto reply = co_await call(epoch, position, request);
+    if (reply.error == 0 && reply.exists() && !reply.lost()) sizesBytes.push_back(reply.sizeBytes);
+  }
+  const LocalChange running(epoch);
+  if (epoch.ended) co_return false;
+  if (!co_await store.resolveSizeConflict(object, sizesBytes)) co_return false;
+  (void)co_await marks.open(epoch.row.id, object);
+  co_return true;
 }
 
 Task<> Member::noteServing(ChainEpochPtr epoch) {
@@ -268,13 +298,15 @@ Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request)
 }
 
 // A replica with a size conflict stays unusable until a resync replaces all of it. If the syncing
-// member resigned at each live change, a busy writer could prevent that resync for ever.
+// member resigned at each live change, a busy writer could prevent that resync for ever. Only
+// an open mark from an earlier epoch ensures that the resync of this one covers the object.
 bool Member::maySkip(const ChainEpoch& epoch, const PeerRequest& request) {
   using enum PeerOp;
   const PeerOp op = request.op;
   if (epoch.serves() || (op != kWrite && op != kPunch && op != kCut && op != kSync)) return false;
-  const auto isOpen = marks.has(Mark::kOpen, epoch.row.id, request.object);
-  return isOpen && *isOpen && store.hasSizeConflict(request.object);
+  const auto found = awaitingResync_.find(request.object);
+  return found != awaitingResync_.end() && found->second < epoch.row.epoch &&
+         store.hasSizeConflict(request.object);
 }
 
 Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {
@@ -365,6 +397,9 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
   const ObjectId object = request.object;
   const bool exists = (request.flags & kPeerExists) != 0, lost = (request.flags & kPeerLost) != 0;
   const bool settles = (request.flags & kPeerSettles) != 0;
+  // An older head takes EIO to mean that this member has no data. The member resigns instead.
+  if (lost && store.hasFile(object)) co_return Errno(EEXIST);
+  awaitingResync_.erase(object);
   const auto now = co_await store.stat(object);
   const bool differs =
       !now || now->exists != exists || now->lost != lost || now->sizeBytes != request.offsetBytes;
@@ -388,6 +423,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
 Task<Status> Member::settle(ChainEpoch& epoch, ObjectId object, std::chrono::milliseconds mayWait) {
   const auto figures = co_await store.stat(object);
   if (!figures) co_return figures.error();
+  awaitingResync_.erase(object);
   if (auto status = co_await store.setProven(object); !status) co_return status;
   co_return co_await marks.settle(epoch.row, object, figures->exists, mayWait);
 }

@@ -92,7 +92,8 @@ class Member : public MemberContext {
   // member has. EIO: no member has the data. Returns the number of blocks that were rewritten.
   Task<Result<uint64_t>> repair(ChainEpoch& epoch, ObjectId object, FileRange range);
   // The replica cannot be used. Returns ESTALE if this OST leaves the chain to be resynced, and
-  // `error` if it is the only serving member.
+  // `error` if it is the only serving member. That member returns ESTALE too if it has made a
+  // replica with a corrupt record usable for the next epoch.
   Task<int> giveUp(ChainEpoch& epoch, ObjectId object, int error);
   // Call this when the OST begins to serve an epoch. It lets later replies have kPeerKeptWrites.
   Task<> noteServing(ChainEpochPtr epoch);
@@ -130,6 +131,7 @@ class Member : public MemberContext {
   Task<> counted(Task<> task);
   Task<> forward(ChainEpoch& epoch, PeerRequest request, PeerReply& reply, Event& done);
   Task<PeerReply> applyHere(ChainEpoch& epoch, const PeerRequest& request);
+  Task<bool> recoverAlone(ChainEpoch& epoch, ObjectId object);
   bool maySkip(const ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> writeForRebuild(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
@@ -148,6 +150,8 @@ class Member : public MemberContext {
   Task<Result<Restored>> restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block);
 
   std::map<uint32_t, TargetShare> targets_;  // by OST
+  // The epoch in which this OST has marked a replica with a size conflict open, and resigned.
+  std::map<ObjectId, uint32_t> awaitingResync_;
   uint32_t tasks_ = 0;
   uint64_t roomBytes_ = 0, writtenSinceRoom_ = 0;
   uint64_t reserveGapBytes_ = 0;  // between the two reserves

@@ -178,7 +178,12 @@ class ObjectStore {
   Task<Status> discard(ObjectId id);
   Task<Status> setMtime(ObjectId id, Time mtime);
   // Whether a request has found that the record and the file disagree about the size.
-  bool hasSizeConflict(ObjectId id) const;
+  bool hasSizeConflict(ObjectId id) const { return hasFault(id, RecordFault::kSizeConflict); }
+  // Whether the last attempt to load the object has failed because of mustHaveRecord.
+  bool lacksRecord(ObjectId id) const { return hasFault(id, RecordFault::kMissing); }
+  // Ends a size conflict in favour of the size that fits the stored checksums. The sizes of other
+  // replicas decide if both fit. The file does not change. EIO: neither fits.
+  Task<Status> resolveSizeConflict(ObjectId id, std::span<const uint64_t> otherSizesBytes);
   // Also true for an object that is unusable.
   bool hasFile(ObjectId id) const;
   // Durably rewrites a corrupt block, and its checksum if a few bits of that have flipped.
@@ -205,6 +210,12 @@ class ObjectStore {
 
  private:
   using Instant = std::chrono::steady_clock::time_point;
+
+  enum class RecordFault : uint8_t {
+    kMissing,
+    kSizeConflict,
+    kWrongFileSize,  // a conflict that the record has won; blocks that the file lacks are corrupt
+  };
 
   // The outcome of something that several wait for.
   struct Round {
@@ -234,7 +245,7 @@ class ObjectStore {
     int fd = -1;
     uint64_t sizeBytes = 0;
     // The size of the file, if it contradicts the record. Either may be wrong, so neither changes
-    // until the object is destroyed or truncated to 0. Only verified reads within both succeed.
+    // until the conflict ends. Only verified reads within both succeed.
     std::optional<uint64_t> conflictingBytes;
     uint64_t version = 0;
     BlockSums sums;
@@ -280,6 +291,8 @@ class ObjectStore {
   Status checkSize(const Object& object) const;
   Task<Status> load(Object& object);
   Status loadRecord(Object& object, uint64_t fileBytes);
+  Result<BlockSet> markedBlocks(ObjectId id, const ObjectRecord& record);
+  void doubtMarked(Object& object, BlockSet marked);
   void foundDirty(Object& object, uint64_t sizeBytes);
   Task<Status> create(Object& object);
   Task<> createIfNew(Object& object, Admission admission);
@@ -354,6 +367,11 @@ class ObjectStore {
   // -- object_store_replica.cc --
   Task<int> applyMtime(Object& object, timespec mtime);
   Task<Status> correctChecksum(Object& object, uint64_t block, uint64_t checksum);
+  bool hasFault(ObjectId id, RecordFault fault) const;
+  Result<uint64_t> storedChecksumsEnd(const Object& object);
+  Task<Result<bool>> matchesLastChecksum(Object& object, uint64_t sizeBytes);
+  Task<Result<bool>> isFileSizeRight(Object& object, const std::optional<BlockSet>& marked,
+                                     uint64_t storedEnd, bool isRecordConfirmed);
   Task<Status> emptyIfConflicting(ObjectId id, Admission admission);
   uint64_t nextUsedBlock(const Object& object, uint64_t block);
 
@@ -402,6 +420,8 @@ class ObjectStore {
   size_t chunksHeld_ = 0;
   // Those that are not in the index yet. Only dirty objects have any, which `dirtyObjects` limits.
   std::unordered_map<ObjectId, BlockSet> unproven_;
+  // One entry for each corrupt object. It outlives the object's state.
+  std::unordered_map<ObjectId, RecordFault> recordFaults_;
 
   std::list<Object*> dirty_;  // least recently changed first; not those being cleaned
   std::list<Object*> stuck_;  // dirty, too, but could not be made clean

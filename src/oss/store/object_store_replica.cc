@@ -23,9 +23,9 @@ constexpr int kFlippedChecksumBitsMax = 8;
 
 }  // namespace
 
-bool ObjectStore::hasSizeConflict(ObjectId id) const {
-  const auto found = objects_.find(id);
-  return found != objects_.end() && found->second->conflictingBytes.has_value();
+bool ObjectStore::hasFault(ObjectId id, RecordFault fault) const {
+  const auto found = recordFaults_.find(id);
+  return found != recordFaults_.end() && found->second == fault;
 }
 
 bool ObjectStore::hasFile(ObjectId id) const {
@@ -220,6 +220,99 @@ Task<Result<bool>> ObjectStore::restoreBlock(ObjectId id, uint64_t block,
   co_return true;
 }
 
+// The block after the last one with a stored checksum. Only whole blocks of zeros can follow.
+Result<uint64_t> ObjectStore::storedChecksumsEnd(const Object& object) {
+  uint64_t end = 0;
+  for (uint64_t chunk = 0; chunk < std::min(kDirtyListChunk, kUnprovenListChunk);) {
+    const auto checksums = storedSums(object, chunk);
+    if (!checksums) return checksums.error();
+    if (!checksums->empty()) end = (chunk * kChunkBlocks) + checksums->size();
+    const auto next = reader_.nextChunk(object.id, chunk + 1);
+    if (!next) return next.error();
+    chunk = *next;
+  }
+  return end;
+}
+
+// Whether the last block would match its stored checksum if the object had that size.
+Task<Result<bool>> ObjectStore::matchesLastChecksum(Object& object, uint64_t sizeBytes) {
+  if (sizeBytes == 0) co_return true;
+  const uint64_t block = blocksOf(sizeBytes) - 1;
+  std::vector<std::byte> data(sizeBytes - (block * kBlockBytes));
+  const auto bytes = co_await readFully(object.fd, block * kBlockBytes, data);
+  if (!bytes) co_return bytes.error();
+  if (auto status = ensureChunks(object, block, block + 1); !status) co_return status.error();
+  co_return object.sums.get(block) == blockSum(data.data(), *bytes);
+}
+
+// False: the recorded size is right. Only a dirty record has `marked`.
+Task<Result<bool>> ObjectStore::isFileSizeRight(Object& object,
+                                                const std::optional<BlockSet>& marked,
+                                                uint64_t storedEnd, bool isRecordConfirmed) {
+  const uint64_t fileBytes = object.conflictingBytes.value_or(0), fileEnd = blocksOf(fileBytes);
+  const uint64_t recordBytes = object.sizeBytes, recordEnd = blocksOf(recordBytes);
+  // A short last block always has a stored checksum, and a match proves its length.
+  const bool recordEndsShort = recordBytes % kBlockBytes != 0;
+  bool recordFits = recordEndsShort ? storedEnd == recordEnd : storedEnd <= recordEnd;
+  if (recordFits && recordBytes < fileBytes) {
+    const auto matches = co_await matchesLastChecksum(object, recordBytes);
+    if (!matches) co_return matches.error();
+    if (*matches && recordEndsShort) co_return false;
+    recordFits = *matches || isRecordConfirmed;
+  }
+  bool fileFits = false;
+  if (storedEnd <= fileEnd) {
+    const auto matches = co_await matchesLastChecksum(object, fileBytes);
+    if (!matches) co_return matches.error();
+    if (*matches && fileBytes % kBlockBytes != 0) co_return true;
+    fileFits =
+        *matches || (marked && (storedEnd < fileEnd || marked->contains({fileEnd - 1, fileEnd})));
+  }
+  if (!fileFits && !recordFits) co_return checkSize(object).error();
+  // If both fit, only zeros were synced between them.
+  co_return fileFits && !(recordFits && isRecordConfirmed);
+}
+
+Task<Status> ObjectStore::resolveSizeConflict(ObjectId id,
+                                              std::span<const uint64_t> otherSizesBytes) {
+  const Pin object(*this, stateOf(id));
+  if (auto status = co_await ensureLoaded(*object, OnSizeConflict::kLoad); !status)
+    co_return status;
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  if (!object->conflictingBytes) {
+    if (hasSizeConflict(id)) recordFaults_.erase(id);
+    co_return Done{};
+  }
+  const uint64_t fileBytes = *object->conflictingBytes;
+  const auto found = reader_.find(id);
+  if (!found) co_return Errno(EIO);
+  const ObjectRecord& record = found->record;
+  const auto marked = markedBlocks(id, record);
+  const auto storedEnd = storedChecksumsEnd(*object);
+  if (!marked || !storedEnd) co_return Errno(EIO);
+  const auto markedIfDirty = record.dirty ? std::optional(*marked) : std::nullopt;
+  const bool isConfirmed = std::ranges::count(otherSizesBytes, record.sizeBytes) > 0;
+  const auto fileWins = co_await isFileSizeRight(*object, markedIfDirty, *storedEnd, isConfirmed);
+  if (!fileWins) co_return fileWins.error();
+  spdlog::warn("{}: object {}: using the size of its {}, which fits the stored checksums", name_,
+               objectIdHex(id), *fileWins ? "file" : "record");
+  object->conflictingBytes.reset();
+  if (!*fileWins) {
+    recordFaults_[id] = RecordFault::kWrongFileSize;
+    if (record.dirty) {
+      doubtMarked(*object, *marked);
+      foundDirty(*object, unchangedBytes(record, *marked));
+    }
+    co_return Done{};
+  }
+  recordFaults_.erase(id);
+  // Appends need no mark, so any block after the stored checksums may have changed.
+  object->atRestBlocks = record.dirty ? *storedEnd : blocksOf(fileBytes);
+  doubtMarked(*object, *marked);
+  foundDirty(*object, fileBytes);
+  co_return co_await makeClean(*object);
+}
+
 // A truncation to 0 needs neither size, and lets a user restore the file in place.
 Task<Status> ObjectStore::emptyIfConflicting(ObjectId id, Admission admission) {
   const Pin object(*this, stateOf(id));
@@ -243,6 +336,7 @@ Task<Status> ObjectStore::emptyIfConflicting(ObjectId id, Admission admission) {
         [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object->fd, IORING_FSYNC_DATASYNC); });
   if (error != 0) co_return Errno(error);
   object->conflictingBytes.reset();
+  recordFaults_.erase(id);
   co_return Done{};
 }
 

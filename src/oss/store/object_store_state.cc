@@ -201,14 +201,13 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
   if (!found && mustHaveRecord && mustHaveRecord(object.id)) {
     spdlog::error("{}: object {} has a file, but its record is missing from the index", name_,
                   objectIdHex(object.id));
+    recordFaults_[object.id] = RecordFault::kMissing;
     return Errno(EIO);
   }
-  BlockSet changed;
-  if (found && found->record.dirty) {
-    auto list = reader_.sums(object.id, kDirtyListChunk);
-    if (!list) return list.error();
-    changed = changedBlocks(found->record, *list);
-  }
+  auto changed = markedBlocks(object.id, found ? found->record : ObjectRecord{});
+  if (!changed) return changed.error();
+  const bool trustsRecord = hasFault(object.id, RecordFault::kWrongFileSize);
+  recordFaults_.erase(object.id);
   object.hasRecord = found.ok();
   object.presence = Object::Presence::kHere;
   if (!found) {
@@ -217,20 +216,36 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
     return Done{};
   }
   auto& record = found->record;
-  uint64_t least = unchangedBytes(record, changed);
-  if (record.dirty ? fileBytes < least : fileBytes != least) object.conflictingBytes = fileBytes;
+  uint64_t least = unchangedBytes(record, *changed);
+  if (record.dirty ? fileBytes < least : fileBytes != least) {
+    recordFaults_[object.id] =
+        trustsRecord ? RecordFault::kWrongFileSize : RecordFault::kSizeConflict;
+    if (!trustsRecord) object.conflictingBytes = fileBytes;
+  }
   object.version = record.version;
   object.atRestBlocks = blocksOf(record.sizeBytes);
   if (record.dirty && !object.conflictingBytes) {
-    for (BlockRange range : changed.ranges()) object.sums.doubt(range);
-    object.sums.doubt({object.atRestBlocks});
-    object.marked = std::move(changed);
-    foundDirty(object, fileBytes);
+    doubtMarked(object, std::move(*changed));
+    foundDirty(object, std::max(fileBytes, least));
     return Done{};
   }
   object.sizeBytes = record.sizeBytes;
   object.sums.load(0, std::move(found->firstSums), object.sizeBytes);
   return Done{};
+}
+
+Result<BlockSet> ObjectStore::markedBlocks(ObjectId id, const ObjectRecord& record) {
+  if (!record.dirty) return BlockSet();
+  const auto list = reader_.sums(id, kDirtyListChunk);
+  if (!list) return list.error();
+  return changedBlocks(record, *list);
+}
+
+void ObjectStore::doubtMarked(Object& object, BlockSet marked) {
+  object.sums.clear();
+  for (const BlockRange range : marked.ranges()) object.sums.doubt(range);
+  object.sums.doubt({object.atRestBlocks});
+  object.marked = std::move(marked);
 }
 
 // It was being changed when its last server ended: its size, and the sums of what was changed, are

@@ -444,6 +444,7 @@ Task<Status> ObjectStore::destroyHeld(Object& object) {
   setClean(object);
   object.sums = BlockSums();
   object.conflictingBytes.reset();
+  recordFaults_.erase(object.id);
   unproven_.erase(object.id);
   object.presence = Object::Presence::kMissing;
   // Also when it was gone already: a server that was killed may not have come to this. What this

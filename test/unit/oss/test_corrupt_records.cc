@@ -1,6 +1,7 @@
 // What the store does when an object's record contradicts its file.
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <filesystem>
 #include <future>
 
 #include "store_fixture.h"
@@ -29,6 +30,10 @@ struct SyncedObject : StoreFixture {
   }
   int cut(uint64_t sizeBytes) {
     return wait(store().cut(id, sizeBytes, admission())).errnoOrZero();
+  }
+  int resolve(const std::vector<uint64_t>& otherSizesBytes = {}) {
+    REQUIRE(sync(id) == EIO);
+    return wait(store().resolveSizeConflict(id, otherSizesBytes)).errnoOrZero();
   }
 
   const ObjectId id = objectNumber(1);
@@ -67,6 +72,41 @@ TEST_CASE_METHOD(SyncedObject, "an object with a wrong size can be replaced") {
   REQUIRE(sync(id) == 0);
   reopen();
   CHECK(read(id, 0, kSizeBytes, true).data == Bytes(kBlockBytes + 10));
+}
+
+TEST_CASE_METHOD(SyncedObject, "the checksums correct a record with a wrong size") {
+  const auto sizeBytes =
+      GENERATE(as<uint64_t>(), 0, kBlockBytes, kSizeBytes - 1, kSizeBytes + 1, 1ULL << 63);
+  const bool dirty = GENERATE(false, true) && sizeBytes > kSizeBytes;
+  setRecord({.dirty = dirty, .version = 1, .sizeBytes = sizeBytes, .changed = {0, 1}});
+  REQUIRE(resolve() == 0);
+  reopen();
+  CHECK(read(id, 0, kSizeBytes + 1, true).data == data);
+}
+
+TEST_CASE_METHOD(SyncedObject, "the checksums show that a file has the wrong size") {
+  const auto fileBytes = GENERATE(as<uint64_t>(), kBlockBytes, kSizeBytes - 1, kSizeBytes + 1);
+  const bool dirty = GENERATE(false, true) && fileBytes < kSizeBytes;
+  std::filesystem::resize_file(fileOf(id), fileBytes);
+  setRecord({.dirty = dirty, .version = 1, .sizeBytes = kSizeBytes, .changed = {0, 1}});
+  REQUIRE(resolve({fileBytes}) == 0);
+  for (const uint64_t block : {1, 2})
+    CHECK(*wait(store().restoreBlock(id, block, std::span(data).first(kBlockBytes))));
+  CHECK(read(id, 0, kSizeBytes + 1, true).data == data);
+}
+
+TEST_CASE_METHOD(SyncedObject, "another replica decides whether an object ends with zeros") {
+  setRecord({.version = 1, .sizeBytes = 2 * kSizeBytes});
+  const uint64_t otherBytes = GENERATE(1, 2) * kSizeBytes;
+  REQUIRE(resolve({otherBytes}) == 0);
+  CHECK(wait(store().stat(id))->sizeBytes == otherBytes);
+}
+
+TEST_CASE_METHOD(SyncedObject, "a conflict stays if neither size fits the checksums") {
+  std::filesystem::resize_file(fileOf(id), 2 * kBlockBytes);
+  setRecord({.version = 1, .sizeBytes = kBlockBytes});
+  CHECK(resolve({kBlockBytes}) == EIO);
+  CHECK(store().hasSizeConflict(id));
 }
 
 TEST_CASE_METHOD(SyncedObject, "a file that must have a record gets no new checksums") {
