@@ -11,7 +11,7 @@ namespace trainfs {
 inline constexpr uint64_t kResyncWriteBytesMax = kMiB;
 
 // Whether a further write of a rebuild leaves the OST's reserve to the jobs. The OSS enforces this,
-// MDT0 chooses targets by it, and `tfs health` reports it.
+// and `tfs health` reports it.
 constexpr bool hasSpaceForRebuild(uint64_t totalBytes, uint64_t availableBytes) {
   return availableBytes >= spillReserveBytes(totalBytes) + kResyncWriteBytesMax;
 }

@@ -189,6 +189,7 @@ void ReplicationDiagnosis::checkObstacles() {
 void ReplicationDiagnosis::checkRebuildSpace() {
   std::set<uint32_t> full;
   for (const auto& row : status_.chains) {
+    if (!row.isWritable()) continue;  // its rebuild may use the reserve
     for (const auto& member : row.members) {
       if (!member.isNew || member.serves() || member.leaving) continue;
       const auto* ost = findOst(status_, member.ost);

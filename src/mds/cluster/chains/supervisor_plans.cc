@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "mds/cluster/chains/supervisor.h"
-#include "striping/rebuild_space.h"
 
 namespace trainfs::mds::chains {
 
@@ -133,8 +132,7 @@ Sites Supervisor::targetsFor(const ChainRow& row, SitesByPool& cache) const {
     const Pool* pool = findPool(row.pool);
     at->second = sitesOf(pool != nullptr && !pool->osts.empty() ? pool : nullptr);
     std::erase_if(at->second, [&](const Site* site) {
-      return !hasSpaceForRebuild(site->totalBytes, site->availableBytes) ||
-             site->chains >= kMembershipsMax || inMaintenance(site->ost);
+      return site->spareBytes() == 0 || site->chains >= kMembershipsMax || inMaintenance(site->ost);
     });
   }
   return at->second;
