@@ -20,7 +20,7 @@ namespace {
 // One MDT on its way to being served.
 struct Startup {
   MdtConfig& mdt;
-  Journal& journal;
+  Journal* journal;  // null: it is damaged
   IdentityRecord record;
   bool recovers = false;
 
@@ -55,12 +55,12 @@ kj::Promise<std::optional<ServerGreeting>> tryToGreet(const Network& network, st
 // A second leader would split the file system in two.
 void requireNoLeader(kj::AsyncIoContext& io, const Startup& startup) {
   const auto network = kernelNetwork(io, io.provider->getTimer(), startup.mdt.server.keyring);
-  const auto members = latestMembers(startup.journal);
+  const auto members = latestMembers(*startup.journal);
   auto requests = kj::heapArrayBuilder<kj::Promise<std::optional<ServerGreeting>>>(members.size());
   for (const auto& member : members) requests.add(tryToGreet(network, member.address));
   const auto greetings = kj::joinPromises(requests.finish()).wait(io.waitScope);
   const auto& target = startup.mdt.target;
-  FileSystemId own{.uuid = fileSystemUuid(*startup.journal.store().snapshot())};
+  FileSystemId own{.uuid = fileSystemUuid(*startup.journal->store().snapshot())};
   if (own.uuid.empty()) own.uuid = startup.record.uuid;
   for (size_t i = 0; i < members.size(); ++i) {
     const auto& greeting = greetings[i];
@@ -68,13 +68,13 @@ void requireNoLeader(kj::AsyncIoContext& io, const Startup& startup) {
         !identityMismatch(own, greeting->identity).empty())
       continue;
     const auto& address = members[i].address;
-    if (greeting->term != 0)
+    if (greeting->term != 0 || greeting->isElected)
       throw std::runtime_error(
           fmt::format("{}: refusing --force-new-cluster, because {} still has a leader at {}; "
                       "start without the "
                       "option, or stop all other replicas first",
                       startup.mdt.directory, targetName(target), address));
-    if (greeting->appliedIndex > startup.journal.log().lastIndex())
+    if (greeting->appliedIndex > startup.journal->log().lastIndex())
       throw std::runtime_error(fmt::format(
           "{}: refusing --force-new-cluster, because the replica at {} has newer metadata; use the "
           "option there, or stop that server to discard what only it has",
@@ -90,8 +90,11 @@ void decide(kj::AsyncIoContext& io, Startup& startup) {
         targetName(startup.mdt.target));
     return;
   }
+  KJ_REQUIRE(startup.journal != nullptr,
+             "--force-new-cluster cannot open this replica; use another one, or tfs recover",
+             startup.mdt.damage);
   KJ_REQUIRE(
-      prefixOf(*startup.journal.store().snapshot()).last.index != 0,
+      prefixOf(*startup.journal->store().snapshot()).last.index != 0,
       "this replica is empty, so --force-new-cluster has nothing to serve; use the option on "
       "a replica that holds the metadata, or on a copy of one");
   requireNoLeader(io, startup);
@@ -119,7 +122,14 @@ void report(const std::string& name, const NewGeneration& result) {
 
 void recover(Startup& startup) {
   const auto result =
-      startGeneration(startup.journal, replicaOf(startup.mdt), systemTime(), chains::suspended);
+      startGeneration(*startup.journal, replicaOf(startup.mdt), systemTime(), chains::suspended);
+  if (hasReplicaMark(startup.storeDirectory(), ReplicaMark::kDamaged))
+    spdlog::warn(
+        "{}: this replica was found damaged, and can no longer be repaired from the others; see "
+        "DAMAGED REPLICAS in trainfs-mds(8)",
+        targetName(startup.mdt.target));
+  for (const auto mark : {ReplicaMark::kDamaged, ReplicaMark::kIncomplete, ReplicaMark::kForked})
+    setReplicaMark(startup.storeDirectory(), mark, false);
   report(targetName(startup.mdt.target), result);
   startup.record.forcedIn = 1;
   saveIdentityRecord(startup.storeDirectory(), startup.record);
@@ -142,7 +152,7 @@ void prepareMdts(kj::AsyncIoContext& io, std::vector<MdtConfig>& mdts,
                  const std::vector<std::unique_ptr<Journal>>& journals, bool force) {
   std::vector<Startup> startups;
   startups.reserve(mdts.size());
-  for (size_t i = 0; i < mdts.size(); ++i) startups.push_back({mdts[i], *journals[i], {}});
+  for (size_t i = 0; i < mdts.size(); ++i) startups.push_back({mdts[i], journals[i].get(), {}});
   forEach(startups, [&](Startup& startup) {
     loadRecord(startup, force);
     if (force) decide(io, startup);

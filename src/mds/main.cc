@@ -168,11 +168,11 @@ std::vector<MdtConfig> loadMdts(const Config& config, const TargetDevices& devic
   return mdts;
 }
 
-std::vector<std::unique_ptr<Journal>> openJournals(const std::vector<MdtConfig>& mdts) {
+std::vector<std::unique_ptr<Journal>> openJournals(auto& mdts, auto open) {
   std::vector<std::unique_ptr<Journal>> journals;
   for (auto& mdt : mdts) {
     try {
-      journals.push_back(openJournal(mdt));
+      journals.push_back(open(mdt));
     } catch (const kj::Exception& e) {
       throw std::runtime_error(mdt.directory + ": " + words(e));
     }
@@ -196,10 +196,14 @@ bool check(Journal& journal, const std::string& before) {
 }
 
 int checkAll(const std::vector<MdtConfig>& mdts) {
-  auto journals = openJournals(mdts);
+  auto journals = openJournals(mdts, openJournal);
   bool sound = true;
-  for (size_t i = 0; i < mdts.size(); ++i)
-    sound &= check(*journals[i], mdts.size() == 1 ? "" : targetName(mdts[i].target) + ": ");
+  try {
+    for (size_t i = 0; i < mdts.size(); ++i)
+      sound &= check(*journals[i], mdts.size() == 1 ? "" : targetName(mdts[i].target) + ": ");
+  } catch (const Corruption& corruption) {
+    throw std::runtime_error(words(corruption));
+  }
   return sound ? 0 : 1;
 }
 
@@ -218,20 +222,32 @@ void limitConnections(size_t descriptors, uint32_t wanted, std::vector<MdtConfig
   }
 }
 
+// A damaged replica needs a key to copy another, and may have no key file.
+void salvageKey(const MdtConfig& mdt, auth::Keyring& keyring) {
+  auto options = mdt.journal.store;
+  options.usesChecksums = false;
+  (void)kj::runCatchingExceptions(
+      [&] { syncKeyring(*LmdbStore::open(mdt.directory + "/mdt", options)->snapshot(), keyring); });
+}
+
 // A replica of MDT0 that signs its own key must start whatever the default file holds.
 std::shared_ptr<auth::Keyring> openKeyring(const Config& config, const MdtConfig& mdt,
-                                           const View& view) {
+                                           Journal* journal) {
+  auto sync = [&](auth::Keyring& keyring) {
+    if (journal != nullptr) return syncKeyring(*journal->store().snapshot(), keyring);
+    if (!keyring.credential()) salvageKey(mdt, keyring);
+  };
   std::shared_ptr<auth::Keyring> keyring;
   try {
     keyring = std::make_shared<auth::Keyring>(auth::Keyring::Options{
         .fsname = mdt.target.fsname, .file = config.keyFile, .use = auth::Keyring::Use::kServer});
   } catch (const auth::Error& error) {
     keyring = std::make_shared<auth::Keyring>(nullptr);
-    syncKeyring(view, *keyring);
+    sync(*keyring);
     if (!config.keyFile.empty() || !keyring->credential()) throw;
     spdlog::info("{} needs no key file, and ignores this: {}", targetName(mdt.target), error.what());
   }
-  syncKeyring(view, *keyring);
+  sync(*keyring);
   return keyring;
 }
 
@@ -243,9 +259,9 @@ int serve(ServerProcess& process, const Config& config, std::vector<MdtConfig> m
   if (!isAnyHost(host) && isLoopbackHost(resolveAtStartup(host)[0].host()) && !isLoopbackHost(host))
     spdlog::warn("--listen={} resolves to a loopback address: other nodes cannot reach it", host);
   if (!config.auditLog.empty()) auth::openAuditLog(config.auditLog);
-  auto journals = openJournals(mdts);  // all, before any serves
+  auto journals = openJournals(mdts, openJournalUnlessDamaged);  // all, before any serves
   for (size_t i = 0; i < mdts.size(); ++i)
-    mdts[i].server.keyring = openKeyring(config, mdts[i], *journals[i]->store().snapshot());
+    mdts[i].server.keyring = openKeyring(config, mdts[i], journals[i].get());
   auto io = kj::setupAsyncIo();
   prepareMdts(io, mdts, journals, config.forceNewCluster);
   auto end = process.asksToStop(io.unixEventPort).then([] { return 0; });

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <ctime>
+#include <filesystem>
 #include <random>
 #include <utility>
 
@@ -15,6 +16,9 @@
 #include "mds/replica/raft/identity_keeper.h"
 #include "mds/replica/raft/replica_links.h"
 #include "mds/replica/raft/store_copy.h"
+#include "mds/replica/raft/store_repair.h"
+#include "mds/server/keys/keyring_sync.h"
+#include "mds/server/rpc/damaged_server.h"
 #include "mds/server/rpc/server.h"
 #include "mds/state/namespace/namespace.h"
 #include "process/disk_monitor.h"
@@ -144,6 +148,25 @@ std::unique_ptr<Journal> openJournal(const MdtConfig& mdt) {
   return journal;
 }
 
+std::unique_ptr<Journal> openJournalUnlessDamaged(MdtConfig& mdt) {
+  const auto directory = mdt.directory + "/mdt";
+  try {
+    auto journal = openJournal(mdt);
+    // What the server reads before its replica runs.
+    auth::Keyring keyring(nullptr);
+    syncKeyring(*journal->store().snapshot(), keyring);
+    fileSystemUuid(*journal->store().snapshot());
+    return journal;
+  } catch (const Corruption& corruption) {
+    if (!loadReplicaGroup(directory) || hasReplicaMark(directory, ReplicaMark::kForked)) throw;
+    mdt.damage = words(corruption);
+  }
+  spdlog::error("{} is damaged: {}", mdt.directory, mdt.damage);
+  if (!hasReplicaMark(directory, ReplicaMark::kDamaged))
+    setReplicaMark(directory, ReplicaMark::kIncomplete, true);  // it may be the log or the vote
+  return nullptr;
+}
+
 ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statistics,
                      TellRole tellRole)
     : io_(io), mdt_(std::move(mdt)), statistics_(statistics), tellRole_(std::move(tellRole)) {
@@ -160,13 +183,44 @@ ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statisti
 
 void ServedMdt::run(std::unique_ptr<Journal> journal, kj::Promise<void> stop) {
   auto stopped = stop.fork();
-  while (serve(*journal, stopped.addBranch())) {
+  for (;; journal = openJournalUnlessDamaged(mdt_)) {
+    if (journal != nullptr && hasReplicaMark(journal->directory(), ReplicaMark::kDamaged))
+      mdt_.damage = "its store was found corrupt before the last restart";
+    try {
+      if (mdt_.damage.empty() && !serve(*journal, stopped.addBranch())) return;
+    } catch (const Corruption& corruption) {
+      mdt_.damage = words(corruption);
+    }
     journal.reset();
-    journal = openJournal(mdt_);
+    if (!mdt_.damage.empty() && !repair(stopped.addBranch())) return;
+    mdt_.damage.clear();
   }
 }
 
-// Until the process is to end. True: or there is the copy of another replica's store.
+// False: the process is to end.
+bool ServedMdt::repair(kj::Promise<void> stop) {
+  const auto directory = mdt_.directory + "/mdt";
+  const auto group = loadReplicaGroup(directory);
+  KJ_REQUIRE(group.has_value() && !hasReplicaMark(directory, ReplicaMark::kForked),
+             "this replica is damaged, and no other can replace it", mdt_.damage);
+  StoreRepair repair(network_, identity_, mdt_.directory, mdt_.journal, *group);
+  auto condition = [&] {
+    std::error_code missing;
+    const uint64_t bytes = std::filesystem::file_size(directory + "/data.mdb", missing);
+    return ReplicaCondition{.fault = ReplicaFault::kDamaged,
+                            .detail = mdt_.damage + "; " + repair.progress(),
+                            .storeBytes = missing ? 0 : bytes,
+                            .availableBytes = spaceOfMdt(mdt_.directory).availableBytes};
+  };
+  DamagedServer server({network_, *listener_, identity_, group->members, condition}, mdt_.server,
+                       statistics_);
+  tellRole(false);
+  return stop.then([] { return false; })
+      .exclusiveJoin(repair.run().then([] { return true; }))
+      .wait(io_.waitScope);
+}
+
+// Until the process is to end. True: or the replica is damaged, or has copied another's store.
 bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
   const BootClock clock;
   // The replica's first messages already need the identity.
@@ -176,8 +230,10 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
                  own.generation);
   JournalWriter writer(journal, &statistics_.storage);
   ReplicaLinks others(network_, identity_);
+  const std::chrono::milliseconds startWait((startWaitEnd_ - timer_.now()) / kj::MILLISECONDS);
   Replica replica(writer, others, network_.timer, clock,
-                  {.self = identity_.self, .electionFactorMax = 4, .seed = std::random_device{}()});
+                  {.self = identity_.self, .electionFactorMax = 4, .seed = std::random_device{}(),
+                   .startWait = startWait});
   Server server({network_, *listener_, journal.store(), replica, identity_.self, statistics_},
                 serverOptions(mdt_));
   auto prefetching = prefetchReplicaNames(replica, network_.timer).eagerlyEvaluate(nullptr);
@@ -188,7 +244,11 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
                  .exclusiveJoin(copyWhenNeeded(replica, journal).then([] { return true; }))
                  .exclusiveJoin(tellRoles(replica).then([] { return false; }));
   bool again = end.wait(io_.waitScope);
-  if (!again) handOver(replica, others).wait(io_.waitScope);
+  if (!again || replica.isDamaged()) handOver(replica, others).wait(io_.waitScope);
+  if (replica.isDamaged()) {
+    writer.setMark(ReplicaMark::kDamaged, true);
+    if (!replica.copyFrom()) mdt_.damage = replica.condition().detail;
+  }
   server.stop();  // the log makes durable and applies what it has, and goes
   return again;
 }
@@ -196,7 +256,8 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
 // What needs one takes no part any more. If it cannot be had, the store stays as it is, and the
 // others say again what it lacks.
 kj::Promise<void> ServedMdt::copyWhenNeeded(Replica& replica, Journal& journal) {
-  while (!replica.copyFrom()) co_await replica.changed();
+  while (!replica.copyFrom() && !replica.isDamaged()) co_await replica.changed();
+  if (!replica.copyFrom()) co_return;
   Member source = *replica.copyFrom();
   spdlog::info("copying the metadata of the replica at {}", source.address);
   try {
@@ -208,15 +269,19 @@ kj::Promise<void> ServedMdt::copyWhenNeeded(Replica& replica, Journal& journal) 
   }
 }
 
+void ServedMdt::tellRole(bool leads) {
+  auto role = fmt::format("{} {} on {}", leads ? "serving" : "standing by for",
+                          targetName(mdt_.target), hostPortText(mdt_.listen));
+  spdlog::info("{}", role);
+  tellRole_(std::move(role));
+}
+
 // Whoever waits for this server may go on as soon as it does its part.
 kj::Promise<void> ServedMdt::tellRoles(Replica& replica) {
   while (replica.members().size() == 1 && !replica.isServing()) co_await replica.changed();
   for (;;) {
     bool leads = replica.isServing();
-    auto role = fmt::format("{} {} on {}", leads ? "serving" : "standing by for",
-                            targetName(mdt_.target), hostPortText(mdt_.listen));
-    spdlog::info("{}", role);
-    tellRole_(std::move(role));
+    tellRole(leads);
     while (replica.isServing() == leads) co_await replica.changed();
   }
 }
@@ -226,7 +291,7 @@ kj::Promise<void> ServedMdt::tellRoles(Replica& replica) {
 kj::Promise<void> ServedMdt::handOver(Replica& replica, const ReplicaLinks& others) {
   auto& timer = network_.timer;
   const auto end = timer.now() + kHandOverMax;
-  if (!replica.isServing() || !replica.handOver(0)) co_return;
+  if (!replica.isLeader() || !replica.handOver(0)) co_return;
   for (;;) {
     auto leader = replica.leader();
     if (leader && leader->id != identity_.self.id) {

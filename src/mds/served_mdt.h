@@ -29,6 +29,7 @@ struct MdtConfig {
   std::string advertise;  // host by which others reach it; empty: that of `listen`, or this one's
   JournalOptions journal;
   ServerOptions server;  // terms and limits; the rest follows from the target
+  std::string damage = {};  // why its journal cannot be used
 };
 
 // By its address the others reach it, and clients that know another one.
@@ -36,6 +37,10 @@ Member replicaOf(const MdtConfig& mdt);
 
 // Throws kj::Exception that says what is wrong with it.
 std::unique_ptr<Journal> openJournal(const MdtConfig& mdt);
+
+// The same, but if the files are damaged and other replicas can replace them, it sets `mdt.damage`
+// and returns null.
+std::unique_ptr<Journal> openJournalUnlessDamaged(MdtConfig& mdt);
 
 // Of the file system that it is on.
 Space spaceOfMdt(const std::string& directory);
@@ -47,12 +52,14 @@ class ServedMdt {
   // Listens. The statistics must outlive the event loop.
   ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statistics, TellRole tellRole);
 
-  // Returns when `stop` has resolved and what was under way is durable.
+  // Returns when `stop` has resolved and what was under way is durable. `journal` may be null.
   void run(std::unique_ptr<Journal> journal, kj::Promise<void> stop);
 
  private:
   bool serve(Journal& journal, kj::Promise<void> stop);
+  bool repair(kj::Promise<void> stop);
   kj::Promise<void> copyWhenNeeded(Replica& replica, Journal& journal);
+  void tellRole(bool leads);
   kj::Promise<void> tellRoles(Replica& replica);
   kj::Promise<void> handOver(Replica& replica, const ReplicaLinks& others);
 
@@ -65,6 +72,8 @@ class ServedMdt {
   const TellRole tellRole_;
   kj::Own<kj::ConnectionReceiver> listener_;
   ReplicaIdentity identity_;
+  // Until then the replica counts as just started; see VoteGate.
+  const kj::TimePoint startWaitEnd_ = timer_.now() + 30 * kj::SECONDS;
 };
 
 }  // namespace trainfs::mds

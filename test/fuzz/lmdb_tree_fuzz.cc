@@ -66,7 +66,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         requireAsked(value);
         return --left != 0;
       });
-    } catch (const mds::NotInMemory&) {
+      mds::LmdbTree::Shrinkage shrinkage;
+      tree.touchForChange(from, true, shrinkage);
+      std::set<uint64_t> entered;
+      tree.visitPages([&](uint64_t page) { return entered.insert(page).second; });
+    } catch (const mds::CorruptPage&) {
       continue;
     }
   }

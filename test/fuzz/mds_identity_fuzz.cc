@@ -1,8 +1,10 @@
-// The identity file of an MDT: refused, or a record that is written and read back the same.
+// The small files of an MDT: refused, or a record that is written and read back the same.
 #include <kj/exception.h>
 #include <xxhash.h>
 
 #include "mds/replica/log/identity_file.h"
+#include "mds/replica/log/replica_marks.h"
+#include "mds/state/store/page_sums.h"
 #include "target.h"
 #include "trainfs/base/codec.h"
 
@@ -12,6 +14,9 @@ using namespace trainfs::mds;
 namespace {
 
 void check(std::string_view bytes) {
+  if (const auto group = decodeReplicaGroup(bytes)) fuzz::require(!group->members.empty());
+  if (const auto header = decodePageSumsHeader(bytes))
+    fuzz::require(encodePageSumsHeader(*header) == bytes);
   std::optional<IdentityRecord> record;
   try {
     record = decodeIdentityRecord(bytes, "identity");
@@ -29,7 +34,9 @@ std::vector<std::string> fuzz::seeds() {
   const auto full = encodeIdentityRecord({.uuid = "3f6c1b0e-52d4-8a97-b1c8-7e20d94a65f3",
                                           .generations = {{0, 31'000'000}, {3, 17}},
                                           .forcedIn = 5});
-  return {encodeIdentityRecord({}), full, full.substr(0, full.size() - sizeof(uint64_t))};
+  return {encodeIdentityRecord({}), full, full.substr(0, full.size() - sizeof(uint64_t)),
+          encodeReplicaGroup({7, {{.id = 1, .address = "a:1"}}}),
+          encodePageSumsHeader({{1, 2}, {3, 4}})};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

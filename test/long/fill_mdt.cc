@@ -143,7 +143,7 @@ void fillMdt(const std::string& directory, uint64_t files) {
   const auto pin = store->pin();
   checkpoint.appliedCount = appliedCount(pin->view());
   checkpoint.meta = pin->meta();
-  file.save(checkpoint);
+  store->checkpoint(*pin, [&] { file.save(checkpoint); });
 }
 
 }  // namespace

@@ -146,7 +146,7 @@ class Cluster:
 
     def copy_store(self, source, name):
         shutil.rmtree(self.store(name) / "log")
-        parts = [self.store(source) / part for part in ("data.mdb", "checkpoint", "log")]
+        parts = [self.store(source) / part for part in ("data.mdb", "data.sums", "checkpoint", "log")]
         subprocess.run(["cp", "-a", "--reflink=auto", *parts, self.store(name)], check=True)
 
     def flush_stores(self, evict):

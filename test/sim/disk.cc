@@ -43,6 +43,12 @@ DiskStorage::DiskStorage(Disk& disk, kj::Timer& timer, test::Random& random,
   tasks_.add(work());
 }
 
+// No simulated fault is one that a replica would have to discover.
+void DiskStorage::setMark(mds::ReplicaMark mark, bool isSet) {
+  KJ_REQUIRE(!isSet || hasMark(mark), "a replica has found a fault", static_cast<int>(mark));
+  disk_.marks[mark] = isSet;
+}
+
 std::optional<mds::LogEntry> DiskStorage::read(uint64_t index) {
   if (index < disk_.firstIndex || index > lastIndex()) return std::nullopt;
   return disk_.log[index - disk_.firstIndex];

@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 
 #include "lib/cpp/mem_store.h"
 #include "lib/cpp/seed.h"
@@ -18,6 +19,7 @@ namespace trainfs::sim {
 struct Disk {
   mds::MemStore::Map store;  // as of the last checkpoint
   mds::Vote vote;
+  std::map<mds::ReplicaMark, bool> marks;
   uint64_t firstIndex = 1;
   std::deque<mds::LogEntry> log;
 };
@@ -30,6 +32,8 @@ class DiskStorage final : public mds::ReplicaStorage, private kj::TaskSet::Error
   mds::MemStore& store() override { return store_; }
   mds::Vote vote() override { return disk_.vote; }
   void saveVote(const mds::Vote& vote) override { disk_.vote = vote; }
+  bool hasMark(mds::ReplicaMark mark) override { return disk_.marks[mark]; }
+  void setMark(mds::ReplicaMark mark, bool isSet) override;
   uint64_t firstIndex() override { return disk_.firstIndex; }
   uint64_t lastIndex() override { return disk_.firstIndex + disk_.log.size() - 1; }
   std::optional<mds::LogEntry> read(uint64_t index) override;

@@ -24,7 +24,7 @@ namespace {
 
 struct Settings {
   uint32_t seed = 0, seeds = 1, seconds = 20, mdts = 1, replicas = 3, clients = 4;
-  bool verbose = false;
+  bool verbose = false, soundDisks = false;
 };
 
 constexpr kj::Duration kRecoveryMax = 180 * kj::SECONDS;
@@ -37,7 +37,8 @@ constexpr uint64_t kStepMicrosecondsMax = 20'000;  // that most take if nothing 
 class Schedule {
  public:
   Schedule(kj::WaitScope& scope, uint64_t seed, const Settings& settings)
-      : settings_(settings), world_(scope, seed, settings.mdts, settings.replicas) {
+      : settings_(settings),
+        world_(scope, seed, settings.mdts, settings.replicas, settings.soundDisks) {
     for (uint32_t i = 0; i < settings.clients; ++i)
       clients_.push_back(std::make_unique<Client>(world_, books_, kFirstClient + i));
   }
@@ -76,7 +77,7 @@ class Schedule {
     uint64_t terms = 0;
     for (auto& server : world_.servers)
       if (server->replica().isServing())
-        terms += std::max(server->replica().term(), kFirstTerm) - kFirstTerm;
+        terms += std::max(server->replica().term() % mds::TermSkip::kUnit, kFirstTerm) - kFirstTerm;
     return terms;
   }
   // The same each time a seed is tried, or it does not replay.
@@ -119,7 +120,7 @@ class Schedule {
   void makeTrouble() {
     auto& random = world_.random;
     auto& one = victim();
-    switch (random.between(0, 10)) {
+    switch (random.between(0, world_.soundDisks ? 10 : 11)) {
       case 0:
         return one.kill();
       case 1:
@@ -139,6 +140,8 @@ class Schedule {
         return one.handOver();
       case 9:
         return world_.isolate(kFirstClient + random.between(0, settings_.clients - 1));
+      case 11:
+        return one.loseEndOfLog();
       default:
         return world_.heal();
     }
@@ -231,6 +234,7 @@ int run(int argc, char** argv) {
   options.add("mdts", settings.mdts, "number of MDTs; directories migrate if several", 1, 8);
   options.add("replicas", settings.replicas, "replicas per MDT", 1, 7);
   options.add("clients", settings.clients, "number of clients", 1, 16);
+  options.add("sound-disks", settings.soundDisks, "lose no log entries, and scrub no store");
   options.add("verbose", settings.verbose, "print a summary of each schedule");
   options.addExamples(
       "  tools/sim --seeds 1000\n  tools/sim --seeds 1000 --mdts 3\n  tools/sim --seed 17 "

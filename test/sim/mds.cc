@@ -3,6 +3,7 @@
 #include <kj/debug.h>
 
 #include <cstdlib>
+#include <stdexcept>
 #include <utility>
 
 #include "mds/state/namespace/namespace.h"
@@ -25,6 +26,15 @@ mds::ServerOptions serverOptions(World& world, std::function<Time()> wallClock) 
   options.wallClock = std::move(wallClock);
   options.random = [&world] { return world.random.between(0, UINT64_MAX); };
   return options;
+}
+
+mds::Replica::Options replicaOptions(World& world, const mds::Member& self) {
+  const auto seed = static_cast<uint32_t>(world.random.between(1, 1u << 30));
+  if (world.soundDisks) return {.self = self, .seed = seed, .scrub = {.step = 2 * kj::DAYS}};
+  return {.self = self,
+          .seed = seed,
+          .startWait = std::chrono::seconds(world.random.between(0, 3)),
+          .scrub = {.start = 0 * kj::SECONDS, .rest = 2 * kj::SECONDS}};
 }
 
 }  // namespace
@@ -54,9 +64,7 @@ Mds::Life::Life(Mds& mds)
       network{.timer = precise,
               .connect = [&mds](const std::string& address) { return mds.connectTo(address); }},
       storage(mds.disk_, timer, mds.world_.random, mds.self),
-      replica(storage, mds, precise, mds.clock_,
-              {.self = mds.self,
-               .seed = static_cast<uint32_t>(mds.world_.random.between(1, 1u << 30))}),
+      replica(storage, mds, precise, mds.clock_, replicaOptions(mds.world_, mds.self)),
       server({.network = network,
               .listener = listener,
               .store = storage.store(),
@@ -73,6 +81,19 @@ void Mds::Life::taskFailed(kj::Exception&& exception) {
 
 void Mds::start() {
   if (!alive()) life_ = std::make_unique<Life>(*this);
+}
+
+void Mds::loseEndOfLog() {
+  constexpr auto kMark = mds::ReplicaMark::kIncomplete;
+  if (!alive() || world_.replicas < 3) return;
+  for (auto& other : world_.servers)
+    if (other->mdt == mdt && other->disk_.marks[kMark]) return;
+  const uint64_t checkpoint = life_->storage.lastCheckpoint().last.index;
+  kill();
+  for (auto lost = world_.random.between(1, 20); lost > 0; --lost)
+    if (disk_.firstIndex + disk_.log.size() > checkpoint + 1) disk_.log.pop_back();
+  disk_.marks[kMark] = true;
+  start();
 }
 
 void Mds::kill() {
@@ -158,6 +179,8 @@ kj::Promise<void> Mds::receive(World::Host from, mds::ReplicaLetter letter) {
 }
 
 void Mds::copyIfNeeded() {
+  if (alive() && replica().isDamaged())
+    throw std::runtime_error(self.address + " was outvoted although its store is sound");
   if (!alive() || world_.isFrozen(self.id) || !replica().copyFrom()) return;
   auto source = replica().copyFrom()->id;
   kill();

@@ -24,6 +24,8 @@ class Mds final : private mds::ReplicaPeers {
 
   void start();
   void kill();
+  // Kills it, and its last log entries rot, unless another replica has not recovered from that.
+  void loseEndOfLog();
   bool alive() const { return life_ != nullptr; }
   // Somebody sets its wall clock: by a day at most, either way.
   void setClock();

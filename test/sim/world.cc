@@ -10,8 +10,8 @@ constexpr uint64_t kDelayMicrosecondsMax = 2000;
 
 }  // namespace
 
-World::World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas)
-    : scope(scope), random(seed), mdts(mdts), replicas(replicas) {
+World::World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas, bool soundDisks)
+    : scope(scope), random(seed), mdts(mdts), replicas(replicas), soundDisks(soundDisks) {
   for (uint64_t mdt = 0; mdt < mdts; ++mdt) {
     mds::Members members;
     for (uint64_t id = mdt * replicas + 1; id <= (mdt + 1) * replicas; ++id)

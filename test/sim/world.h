@@ -22,7 +22,7 @@ class World {
  public:
   using Host = uint64_t;  // servers have the ids of their replicas, clients others
 
-  World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas);
+  World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas, bool soundDisks);
   ~World();
 
   void advance(kj::Duration duration);
@@ -50,6 +50,7 @@ class World {
   kj::TimerImpl timer{kStart};  // of the network and the clients
   test::Random random;
   const uint64_t mdts, replicas;              // of each MDT
+  const bool soundDisks;                      // no log rots, and no replica distrusts its disk
   std::vector<std::unique_ptr<Mds>> servers;  // those of MDT0 first
 
  private:

@@ -22,10 +22,12 @@ interface Mds {
   # The bootstrap interface of every MDS. src/mds/server/admission/method_rights.cc says who may call each method; where a comment
   # below names ports, it describes connections without a key. A refusal is EPERM, or an exception if the method has no `error`.
 
-  hello @0 (protocolVersion :UInt32, highestLevel :UInt32, expected :Replicas.FileSystemId, policyVersion :UInt64)
+  hello @0 (protocolVersion :UInt32, highestLevel :UInt32, expected :Replicas.FileSystemId, policyVersion :UInt64,
+            withCondition :Bool)
       -> (protocolVersion :UInt32, fsname :Text, mdtIndex :UInt16, servers :List(Text), term :UInt64,
           highestLevel :UInt32, floor :UInt32, appliedIndex :UInt64, identity :Replicas.FileSystemId, policy :Data,
-          clockMilliseconds :Int64);
+          clockMilliseconds :Int64, elected :Bool, condition :Replicas.ReplicaCondition);
+  # elected: it is the Raft leader, even if it does not serve yet. condition: only with `withCondition`.
   # clockMilliseconds: the server's time since 1970; 0: an older server.
   # policy, here and elsewhere: the authentication policy (src/auth/policy.h) if it is newer than `policyVersion`, otherwise
   # empty. A client key gets only the part that clients need.

@@ -40,8 +40,9 @@ interface Replica {
   # What consensus has to say, in the order in which it was sent. A connection that was opened later replaces this one: it
   # refuses letters from then on (DISCONNECTED).
 
-  copyStore @1 () -> (copy :StoreCopy);
-  # For one that is too far behind for the log. OVERLOADED: too many are copying.
+  copyStore @1 (leaderTerm :UInt64) -> (copy :StoreCopy);
+  # For one that is too far behind for the log, or damaged. OVERLOADED: too many are copying.
+  # leaderTerm: if not 0, the server first confirms that it leads in that term, or raises DISCONNECTED.
 }
 
 struct Letter {
@@ -51,6 +52,43 @@ struct Letter {
   entries @3 :List(LogEntry);
   known @4 :KnownIdentity;   # in the first message of a connection, and after each change
   keepFrom @5 :UInt64;       # from the leader: retain the log from this entry on; 0: an older program
+  standing @6 :Standing;     # absent: an older program
+  scrubStep @7 :ScrubStep;   # from the leader
+  scrubDigest @8 :ScrubDigest;  # to the leader
+}
+
+struct Standing {
+  # See src/mds/replica/raft/vote_gate.h.
+  lastIndex @0 :UInt64;
+  lastTerm @1 :UInt64;
+  matchIndex @2 :UInt64;
+  matchTerm @3 :UInt64;
+  justStarted @4 :Bool;
+  fitToLead @5 :Bool;
+}
+
+struct ScrubStep {
+  # This and the next: see src/mds/replica/raft/store_scrub.h.
+  number @0 :UInt64;
+  index @1 :UInt64;
+  from @2 :Data;
+  readsRecords @3 :Bool;
+  outvoted @4 :UInt64;
+}
+
+struct ScrubDigest {
+  number @0 :UInt64;
+  records @1 :UInt64;
+  changes @2 :UInt64;
+}
+
+struct ReplicaCondition {
+  # See src/protocol/status/replica_condition.h.
+  fault @0 :UInt8;
+  detail @1 :Text;
+  full @2 :Bool;
+  storeBytes @3 :UInt64;
+  availableBytes @4 :UInt64;
 }
 
 struct Moment {

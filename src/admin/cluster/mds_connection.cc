@@ -141,6 +141,7 @@ void MdsConnection::open(std::vector<SocketAddress> addresses, bool reservedPort
 void MdsConnection::greet() {
   auto hello = makeHelloRequest(mds());
   hello.initExpected().setUuid(expectedUuid(mount_.source));
+  hello.setWithCondition(true);
   if (keyring_) hello.setPolicyVersion(keyring_->policyVersion());
   const auto sentAt = std::chrono::system_clock::now();
   auto greeting = call(hello);
@@ -158,6 +159,7 @@ void MdsConnection::greet() {
   if (auth::isAuthenticated(*stream_)) keyring_->learn({policy.begin(), policy.size()});
   term_ = greeting.getTerm();
   appliedIndex_ = greeting.getAppliedIndex();
+  condition_ = decodeReplicaCondition(greeting.getCondition());
   highestLevel_ = greeting.getHighestLevel();
   servers_.clear();
   for (auto server : greeting.getServers()) {

@@ -16,6 +16,7 @@
 #include "admin/cluster/mounts.h"
 #include "mds.capnp.h"
 #include "protocol/identity.h"
+#include "protocol/status/replica_condition.h"
 #include "trainfs/base/socket_address.h"
 
 namespace trainfs::tfs {
@@ -51,6 +52,7 @@ class MdsConnection {
   uint32_t highestLevel() const { return highestLevel_; }
   std::optional<int64_t> clockAheadMs() const { return clockAheadMs_; }  // of this node's, at least
   const FileSystemId& identity() const { return identity_; }
+  const ReplicaCondition& condition() const { return condition_; }
   // All servers of the MDT, as this one says; none if it is the only one.
   const std::vector<HostPort>& servers() const { return servers_; }
 
@@ -97,6 +99,7 @@ class MdsConnection {
   uint32_t highestLevel_ = 0;
   std::optional<int64_t> clockAheadMs_;
   FileSystemId identity_;
+  ReplicaCondition condition_;
   std::vector<HostPort> servers_;
 };
 

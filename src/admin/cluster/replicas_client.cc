@@ -159,7 +159,11 @@ std::string followCheck(const Mount& mount, const ReplicaState& replica, const F
     }
     return {};
   } catch (const kj::Exception& exception) {
-    return words(exception);
+    if (exception.getType() != kj::Exception::Type::DISCONNECTED &&
+        words(exception) != "already shut down")
+      return words(exception);
+    return words(exception) + "; the replica may have stopped, or have found damage that it now "
+                              "repairs; see 'tfs health', and repeat the command";
   }
 }
 

@@ -37,6 +37,10 @@ ReplicaSurvey greetReplica(const HostPort& address, const Mount& mount, uint32_t
     replica.highestLevel = connection.highestLevel();
     replica.members = connection.servers();
     replica.clockAheadMs = connection.clockAheadMs();
+    replica.condition = connection.condition();
+    const ReplicaFault fault = replica.condition.fault;
+    if (fault == ReplicaFault::kDamaged && replica.term == 0) replica.error = "it is damaged";
+    if (fault == ReplicaFault::kForked) replica.error = "its history differs from the leader's";
   } catch (const StrangerError& error) {
     replica.error = words(error);
     replica.stranger = true;
@@ -67,7 +71,9 @@ MdtSurvey surveyOnce(const std::vector<HostPort>& seeds, const Mount& mount, uin
   auto greet = [&](const HostPort& address) { return greetReplica(address, mount, index); };
   const auto greeted = mapInParallel(seeds, greet);
   const auto best = std::ranges::max_element(greeted, {}, authorityOf);
-  if (best == greeted.end() || !best->error.empty()) return {index, greeted};
+  if (best == greeted.end()) return {index, greeted};
+  // A damaged replica still knows the others.
+  if (!best->error.empty() && best->condition.fault == ReplicaFault::kNone) return {index, greeted};
   if (MdtSurvey all{index, greeted}; isDenied(all)) return all;
   if (best->members.empty()) return {index, {*best}};
   auto surveyMember = [&](const HostPort& address) {

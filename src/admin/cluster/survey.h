@@ -9,6 +9,7 @@
 
 #include "admin/cluster/cluster.h"
 #include "admin/cluster/mounts.h"
+#include "protocol/status/replica_condition.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::tfs {
@@ -25,6 +26,7 @@ struct ReplicaSurvey {
   std::vector<HostPort> members;  // as it knows them; empty if it knows no other
   std::string denial;  // not empty: it is up, but tells nothing about itself without a valid key
   std::optional<int64_t> clockAheadMs = {};  // of this node's, at least
+  ReplicaCondition condition = {};
 };
 
 struct MdtSurvey {

@@ -10,6 +10,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
+#include "admin/health/replica_health.h"
 #include "admin/health/replication.h"
 #include "admin/output/plain_text.h"
 #include "trainfs/base/disk_fault.h"
@@ -106,13 +107,20 @@ void Diagnosis::checkQuorum(const MdtSurvey& mdt) {
   const char* effect = mdt.index == 0 ? "mounts fail, and calls on existing mounts wait"
                                       : "calls on its directories wait, and clients cache nothing";
   const auto count = fmt::format("{} of {} replicas are up", mdt.upCount(), mdt.replicas.size());
-  if (mdt.leader() == nullptr && !mdt.hasQuorum())
+  const bool hasFault = std::ranges::any_of(
+      mdt.replicas, [](const auto& each) { return each.condition.fault != ReplicaFault::kNone; });
+  if (mdt.leader() == nullptr && hasFault)
+    findings.push_back({kUnavailable, mdt.hasQuorum() ? "no_leader" : "no_quorum", name,
+                        "too few replicas are up and intact to elect a leader", effect,
+                        "follow the remedies for its replicas"});
+  else if (mdt.leader() == nullptr && !mdt.hasQuorum())
     findings.push_back(
         {kUnavailable, "no_quorum", name, count + ", and a majority is needed", effect,
          "on each replica that is down: systemctl start trainfs-mds@NAME; only if "
          "their disks are lost, on the survivor: trainfs-mds --force-new-cluster DIR"});
   else if (mdt.leader() == nullptr)
     findings.push_back({kUnavailable, "no_leader", name, count + ", but none is the leader", effect,
+                        "after a start they wait up to 30 s for an absent replica; otherwise "
                         "check that the replicas can reach each other, and read their logs: "
                         "journalctl -u 'trainfs-mds@*'"});
   else if (mdt.index == 0 && !status_.error.empty())
@@ -128,7 +136,10 @@ void Diagnosis::checkReplica(const MdtSurvey& mdt, const ReplicaSurvey& replica)
   auto effect = fmt::format("{} of {} replicas are up", mdt.upCount(), mdt.replicas.size());
   if (leader != nullptr && 2 * (mdt.upCount() - 1) <= mdt.replicas.size())
     effect += "; one more failure stops this MDT";
-  if (replica.stranger) {
+  if (auto space = diagnoseReplicaSpace(mdt, replica, name)) findings.push_back(*std::move(space));
+  if (auto fault = diagnoseReplicaFault(mdt, replica, name)) {
+    findings.push_back(*std::move(fault));
+  } else if (replica.stranger) {
     // Not the mount source: that may lead to the stranger, or to another MDT.
     const auto server = leader == nullptr ? "LEADER" : hostPortText(leader->address);
     findings.push_back(

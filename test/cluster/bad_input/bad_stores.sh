@@ -1,5 +1,5 @@
-# Stores that were cut off or emptied: the server says which file it is, and ends. Stores with flipped bits, which LMDB has
-# no sums against: it serves what it can read, or ends with a word about it; nothing hangs or crashes.
+# Stores that were cut off or emptied: the server says which file it is, and ends. Stores with flipped bits:
+# it serves what it can read, or ends with a word about it; nothing hangs or crashes.
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all # It damages or replaces the only copy of a target.
 start_cluster 1

@@ -19,8 +19,7 @@ expect_soon 1 positions
 
 # The survivor crashes with entries that are only in its log, and then misses a session, a start of the OST and a file.
 halt KILL mds0
-# The option detects only a leader that serves requests, which is a little later than its election.
-until_true 60 "$tfs" get_param "$(address mds1):/trainfs" >/dev/null
+until_true 60 has_leader "$(address mds1)"
 refused "refusing --force-new-cluster" "${force[@]}"
 restart ost0
 minicluster remount "$WORK/late"

@@ -7,7 +7,7 @@ seeded
 "$build/test/sim/sim" --seed "$seed" --seeds "$(by_form 4 20)" --seconds 120 --log-level off # long enough for terms to end
 
 # A leader that had stood still counted terms from before that, and evicted clients that still relied on their caches.
-for thawed in 10208635 20270629; do "$build/test/sim/sim" --seed $thawed --log-level off; done
+for thawed in 10208635 20270629; do "$build/test/sim/sim" --seed $thawed --sound-disks --log-level off; done
 
 # A seed replays its schedule, by itself as among others, and wherever things lie in memory.
 told() { "$build/test/sim/sim" --verbose --log-level off "$@" | head -n -1 | tail -n 200; }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -43,6 +44,9 @@ class MemReplicaStorage final : public ReplicaStorage {
   Store& store() override { return store_; }
   Vote vote() override { return vote_; }
   void saveVote(const Vote& vote) override { vote_ = vote; }
+  bool hasMark(ReplicaMark mark) override { return marks[mark]; }
+  void setMark(ReplicaMark mark, bool isSet) override { marks[mark] = isSet; }
+  std::map<ReplicaMark, bool> marks;
   uint64_t firstIndex() override { return firstIndex_; }
   uint64_t lastIndex() override { return firstIndex_ + log_.size() - 1; }
   std::optional<LogEntry> read(uint64_t index) override {

@@ -191,6 +191,36 @@ TEST_CASE("a torn end of the log is a write that nobody was told of") {
   CHECK(entries(ServedJournal(io, dir.path(), smallJournal()).store()) == 8);
 }
 
+TEST_CASE("a replica remembers that its log ended with an invalid record") {
+  TempDir dir;
+  formatStore(dir.path());
+  serveAndDie(dir, 1, 5);
+  Journal::open(dir.path(), smallJournal(), kOnlyReplica);
+  CHECK_FALSE(hasReplicaMark(dir.path(), ReplicaMark::kIncomplete));
+  SECTION("payload") { overwriteIn(dir / "log/1000", offsetOfRecord(dir, 4) + 40, "rot"); }
+  SECTION("header") { overwriteIn(dir / "log/1000", offsetOfRecord(dir, 4), "rot"); }
+  SECTION("segment header") { overwriteIn(dir / "log/1000", 0, std::string(4096, '\0')); }
+  SECTION("cut") { std::filesystem::resize_file(dir / "log/1000", offsetOfRecord(dir, 4)); }
+  for (int start = 0; start < 2; ++start) Journal::open(dir.path(), smallJournal(), kOnlyReplica);
+  CHECK(hasReplicaMark(dir.path(), ReplicaMark::kIncomplete));
+}
+
+TEST_CASE("the damage of a segment's last record does not revive the entry that it replaced") {
+  TempDir dir;
+  auto entry = [](uint64_t term, size_t bytes) {
+    return LogEntry{.term = term, .bytes = std::make_shared<std::string>(bytes, 'x')};
+  };
+  {
+    SegmentLog log(dir / "log", 0, smallJournal().log);
+    log.append(1, {entry(1, 100)});
+    log.append(1, {entry(2, 100)});
+    log.append(2, {entry(2, log.entryBytesMax())});
+  }
+  overwriteIn(dir / "log/1000", offsetOfRecord(dir, 1) + 60, "rot");
+  CHECK_THROWS_AS(SegmentLog(dir / "log", 0, smallJournal().log), Corruption);
+  CHECK(SegmentLog(dir / "log", 1, smallJournal().log).firstIndex() == 2);
+}
+
 TEST_CASE("a damaged record that others follow is refused, with file and offset") {
   TempDir dir;
   formatStore(dir.path());
@@ -217,12 +247,16 @@ TEST_CASE("a checkpoint or a log that is damaged, missing or newer is refused by
   copyTarget(dir.path(), good.path());
 
   overwriteIn(dir / "log/1000", 4, {"\xff\0\0\0", 4});
+  CHECK(refusal("only the version of the log").find("corrupt") != std::string::npos);
+  overwriteIn(dir / "log/1000", 24, "checksum");
   CHECK(refusal("version of the log").find("newer") != std::string::npos);
   copyTarget(good.path(), dir.path());
   overwriteIn(dir / "log/1000", 10, "damage");
   CHECK(refusal("head of the log").find("header") != std::string::npos);
   copyTarget(good.path(), dir.path());
   overwriteIn(dir / "checkpoint", 4096 + 4, {"\xff\0\0\0", 4});  // the first one is in there
+  CHECK(refusal("only the version of the checkpoint").find("corrupt") != std::string::npos);
+  overwriteIn(dir / "checkpoint", 4096 + 8, "sequence");
   CHECK(refusal("version of the checkpoint").find("newer") != std::string::npos);
   overwriteIn(dir / "checkpoint", 4096, "damaged");
   CHECK(refusal("the checkpoint").find("corrupt") != std::string::npos);

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <functional>
 #include <memory>
 #include <set>
@@ -43,13 +44,15 @@ class Replicas {
       replica = std::make_unique<Replica>(
           *storage, *this, all.timer, all.timer,
           Replica::Options{.self = self,
-                           .seed = static_cast<uint32_t>(all.random.between(1, 1u << 30))});
+                           .seed = static_cast<uint32_t>(all.random.between(1, 1u << 30)),
+                           .startWait = all.startWait});
     }
     void kill() { replica = nullptr; }
     // As trainfs-mds does it, at once.
     void copyFrom(Node& source) {
       replica = nullptr;
       auto vote = storage->vote();
+      auto marks = storage->marks;
       storage = nullptr;
       store = std::make_unique<MemStore>();
       auto txn = store->begin();
@@ -60,6 +63,7 @@ class Replicas {
       txn->commit();
       storage = std::make_unique<MemReplicaStorage>(*store);
       storage->saveVote(vote);
+      storage->marks = marks;
       start();
     }
     void send(const Member& to, ReplicaLetter letter) override {
@@ -153,6 +157,7 @@ class Replicas {
   Members members;
   std::set<std::pair<ReplicaId, ReplicaId>> cut;  // from, to
   unsigned lossPercent = 0;
+  std::chrono::seconds startWait{0};
   std::map<ReplicaId, kj::Duration> delays;  // of all that is sent to it
   bool copies = true;                        // of whole stores
   std::map<std::pair<ReplicaId, ReplicaId>, kj::Duration> lastArrival;
@@ -473,6 +478,126 @@ TEST_CASE("an empty replica asks for a copy of the store") {
   all.until([&] { return empty.replica->copyFrom().has_value(); });
   standby.wait(all.io.waitScope);
   CHECK(empty.replica->copyFrom()->id == 1);
+}
+
+// ---- replicas whose disks have failed them ----
+
+struct Trio : Replicas {
+  Trio() : Replicas(3) {}
+  template <typename T>
+  T await(kj::Promise<T> promise) {
+    until([&] { return promise.poll(io.waitScope); });
+    return promise.wait(io.waitScope);
+  }
+  // `first` and `second` commit a name without `third`. Then all are down, and `second` has lost it.
+  void forgetOnSecond() {
+    advance(1 * kj::SECONDS);
+    third.kill();
+    REQUIRE(await(make(first, "acknowledged")).error == 0);
+    first.kill();
+    second.copyFrom(third);
+    second.kill();
+  }
+  static void rot(Node& node, const char* value) {
+    auto txn = node.store->begin();
+    txn->put("rot", value);
+    txn->commit();
+  }
+
+  Node& first = awaitLeader();
+  Node& second = *nodes[first.self.id % 3];
+  Node& third = *nodes[second.self.id % 3];
+};
+
+TEST_CASE_METHOD(Trio, "a replica that may have forgotten an entry waits for the absent one") {
+  forgetOnSecond();
+  SECTION("it knows of its loss") { second.storage->setMark(ReplicaMark::kIncomplete, true); }
+  SECTION("both have just started") { startWait = std::chrono::seconds(30); }
+  second.start();
+  third.start();
+  advance(20 * kj::SECONDS);
+  CHECK(leader() == nullptr);
+  first.start();
+  until([&] { return second.names() == 1 && third.names() == 1; });
+  until([&] { return !second.storage->hasMark(ReplicaMark::kIncomplete); });
+}
+
+TEST_CASE_METHOD(Trio, "a replica keeps the committed entries that a later leader lacks") {
+  forgetOnSecond();
+  if (GENERATE(false, true)) {  // both are from before the election, and would repeat its term
+    Node image(*this, member(9), members);
+    for (auto* node : {&second, &third}) {
+      node->storage->saveVote(image.storage->vote());
+      node->copyFrom(image);
+    }
+  }
+  startWait = std::chrono::seconds(5);
+  second.start();
+  third.start();
+  for (auto* name : {"a", "b", "c"}) await(make(awaitLeader(), name));
+  first.start();
+  until([&] { return first.replica->condition().fault == ReplicaFault::kForked; });
+  leader()->storage->cut();
+  first.start();
+  advance(5 * kj::SECONDS);
+  CHECK(first.names() == 1);
+  CHECK(first.replica->condition().fault == ReplicaFault::kForked);
+}
+
+TEST_CASE_METHOD(Trio, "a follower that returns from an old image catches up") {
+  Node image(*this, member(9), members);
+  await(make(first, "acknowledged"));
+  until([&] { return second.names() == 1; });
+  second.copyFrom(image);
+  until([&] { return second.names() == 1 && !second.storage->hasMark(ReplicaMark::kIncomplete); });
+}
+
+TEST_CASE_METHOD(Trio, "the majority decides between stores that differ") {
+  SECTION("none") { CHECK(await(first.replica->compareReplicas()).problems.empty()); }
+  SECTION("a follower") {
+    rot(second, "1");
+    const auto found = await(first.replica->compareReplicas());
+    CHECK((found.isConfirmed && found.problems.size() == 1));
+    until([&] { return second.replica->isDamaged(); });
+    CHECK(await(make(first, "later")).error == 0);
+    CHECK(second.names() == 0);
+  }
+  SECTION("a distant follower that was down for the last step") {
+    second.kill();
+    await(first.replica->compareReplicas());
+    rot(second, "1");
+    delays[second.self.id] = 50 * kj::MILLISECONDS;
+    second.start();
+    advance(1 * kj::SECONDS);
+    CHECK(await(first.replica->compareReplicas()).problems.size() == 1);
+  }
+  SECTION("the leader") {
+    rot(first, "1");
+    CHECK_THROWS_AS(await(first.replica->compareReplicas()), kj::Exception);
+    CHECK((first.replica->isDamaged() && !first.replica->isServing()));
+  }
+  SECTION("no majority") {
+    rot(first, "1");
+    rot(second, "2");
+    CHECK_FALSE(await(first.replica->compareReplicas()).isConfirmed);
+    CHECK(first.replica->condition().fault == ReplicaFault::kDiverged);
+    CHECK_FALSE(second.replica->isDamaged());
+  }
+  SECTION("in the background") {
+    rot(second, "1");
+    advance(ScrubPace{}.start);
+    until([&] { return second.replica->isDamaged(); });
+  }
+  CHECK_FALSE(third.replica->isDamaged());
+}
+
+TEST_CASE_METHOD(Trio, "a full leader leaves the lead to a replica with space") {
+  second.storage->setRoom(Room::kReserve);
+  advance(1 * kj::SECONDS);
+  first.storage->setRoom(Room::kReserve);
+  until([&] { return leader() == &third; });
+  third.storage->setRoom(Room::kReserve);
+  CHECK(await(make(third, "refused")).error == ENOSPC);
 }
 
 }  // namespace trainfs::replicas_test

@@ -60,10 +60,9 @@ TEST_CASE("a snapshot in memory shows the same as LMDB's") {
         txn->put(randomKey(random), std::string(length, static_cast<char>(i)));
     }
     txn->commit();
-    const auto expected = store->snapshot();
-    const Pairs all = scanned(*expected, "", "", SIZE_MAX);
     const auto view = store->snapshotInMemory();
-    put(*store, "zz", std::to_string(round));
+    const auto expected = store->begin();  // only a transaction reads through LMDB
+    const Pairs all = scanned(*expected, "", "", SIZE_MAX);
     REQUIRE(scanned(*view, "", "", SIZE_MAX) == all);
     for (const auto& [key, value] : all) REQUIRE(view->get(key) == value);
     for (int i = 0; i < 100; ++i) {
@@ -72,6 +71,9 @@ TEST_CASE("a snapshot in memory shows the same as LMDB's") {
       REQUIRE(view->get(key) == expected->get(key));
       REQUIRE(scanned(*view, key, prefix, 30) == scanned(*expected, key, prefix, 30));
     }
+    expected->put("zz", std::to_string(round));
+    expected->commit();
+    REQUIRE(scanned(*view, "", "", SIZE_MAX) == all);
   }
 }
 

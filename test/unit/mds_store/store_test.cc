@@ -248,14 +248,16 @@ TEST_CASE("an LMDB store grows more than a hundredfold while it is read", "[mds]
   CHECK(store->fileBytes() > 100 * bytesBefore);
 }
 
-TEST_CASE("LMDB snapshots are bounded and reused", "[mds]") {
+TEST_CASE("the snapshots of one commit share a reader of LMDB", "[mds]") {
   TemporaryDirectory directory;
   auto store =
       LmdbStore::open(directory.path(), {.mapBytes = kMiB, .snapshotsMax = 4, .create = true});
   for (int round = 0; round < 3; round++) {
     std::vector<std::unique_ptr<View>> views;
-    for (int i = 0; i < 4; i++) views.push_back(store->snapshot());
-    CHECK(failureOf([&] { store->snapshot(); }).find("MDB_READERS_FULL") != std::string::npos);
+    put(*store, "key", "before");
+    for (int i = 0; i < 40; i++) views.push_back(store->snapshot());
+    put(*store, "key", "after");
+    for (auto& view : views) CHECK(get(*view, "key") == "before");
   }
   put(*store, "key", "value");
   CHECK(get(*store->snapshot(), "key") == "value");

@@ -40,6 +40,19 @@ TEST_CASE("each unhealthy condition makes exactly one finding") {
     replicas[2].lagEntries = 7;
     expect("replica_lag", Severity::kDegraded);
   }
+  SECTION("a damaged replica") {
+    replicas[2].error = "it is damaged";
+    replicas[2].condition = {.fault = ReplicaFault::kDamaged, .detail = "page 7"};
+    CHECK(expect("replica_damaged", Severity::kDegraded).cause == "page 7");
+  }
+  SECTION("a full follower") {
+    replicas[2].condition = {.isFull = true, .storeBytes = kGiB};
+    expect("replica_space", Severity::kDegraded);
+  }
+  SECTION("no room for a copy") {
+    replicas[2].condition = {.storeBytes = 2 * kGiB, .availableBytes = kGiB};
+    expect("replica_space", Severity::kNotice);
+  }
   SECTION("a full MDT") {
     survey.status.mdts[0].availableBytes = 0;
     CHECK(expect("space_low", Severity::kDegraded).target == "trainfs-MDT0000");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/status/replica_condition.h"
 #include "trainfs/base/exception_words.h"
 
 namespace trainfs::client {
@@ -116,6 +117,7 @@ kj::Promise<void> CallRunner::attempts(MdsCall& call) {
       disconnected = exception.getType() == kj::Exception::Type::DISCONNECTED;
       if (exception.getType() == kj::Exception::Type::UNIMPLEMENTED)
         co_return call.fail(EOPNOTSUPP);
+      if (words(exception).starts_with(kOnlyReplicaDamaged)) co_return call.fail(EIO);
       if (!disconnected && delay == MdsServers::kRetryDelayMin && refused_ == 0)
         spdlog::warn("MDS request failed, retrying: {}", words(exception));
     }

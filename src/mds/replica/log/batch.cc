@@ -14,13 +14,17 @@ bool isFull(const kj::Exception& exception) {
 
 // False: a command failed and is marked; what it did to the transaction is unknown.
 bool applyAll(Txn& txn, const std::vector<const Command*>& commands,
-              std::vector<Applied>& results) {
+              std::vector<Applied>& results, const std::function<bool()>& stopsAtDamage) {
   for (size_t i = 0; i < commands.size(); ++i) {
     if (results[i].failure != nullptr) continue;
     try {
       results[i].outcome = apply(*commands[i], txn);
     } catch (const StoreBroken&) {
       throw;  // no property of the command: applied again, it might succeed
+    } catch (Corruption& corruption) {
+      if (stopsAtDamage()) throw;
+      results[i].failure = kj::Exception(kj::mv(corruption));
+      return false;
     } catch (kj::Exception& exception) {
       if (isFull(exception)) throw;
       spdlog::error("cannot apply a command: {}", exception.getDescription().cStr());
@@ -31,20 +35,27 @@ bool applyAll(Txn& txn, const std::vector<const Command*>& commands,
   return true;
 }
 
-}  // namespace
-
 // The others of the batch must not notice one that fails: they are applied again without it.
-std::vector<Applied> applyBatch(Store& store, const std::vector<const Command*>& commands,
-                                const LogPosition& at) {
+std::vector<Applied> applyCommands(Store& store, const std::vector<const Command*>& commands,
+                                   const LogPosition& at,
+                                   const std::function<bool()>& stopsAtDamage) {
   std::vector<Applied> results(commands.size());
   for (;;) {
     auto txn = store.begin();
-    if (!applyAll(*txn, commands, results)) continue;
+    if (!applyAll(*txn, commands, results, stopsAtDamage)) continue;
     setApplied(*txn, appliedCount(*txn) + commands.size(), commands.back()->now);
     setPosition(*txn, at);
     txn->commit();
     return results;
   }
+}
+
+}  // namespace
+
+// Without other replicas, a command that meets a damaged page fails, and its caller learns that.
+std::vector<Applied> applyBatch(Store& store, const std::vector<const Command*>& commands,
+                                const LogPosition& at) {
+  return applyCommands(store, commands, at, [&] { return store.damage().stopsReplica(); });
 }
 
 void applyEntry(Store& store, const LogEntry& entry, uint64_t index) {
@@ -54,7 +65,7 @@ void applyEntry(Store& store, const LogEntry& entry, uint64_t index) {
     for (auto bytes : commandsIn(entry)) commands.push_back(decodeCommand(bytes));
     std::vector<const Command*> all;
     for (auto& command : commands) all.push_back(&command);
-    applyBatch(store, all, at);
+    applyCommands(store, all, at, [] { return true; });  // they may have been acknowledged
     return;
   }
   auto txn = store.begin();

@@ -9,6 +9,7 @@
 
 #include "base/small_file.h"
 #include "mds/base/durable_files.h"
+#include "mds/state/store/store_damage.h"
 #include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
@@ -58,11 +59,14 @@ std::optional<Saved> decode(std::string_view bytes, const std::string& path, uin
     summed += 8 + 8;
   }
   auto sum = reader.get<uint64_t>();
-  KJ_REQUIRE(magic != kMagic || version <= kVersion,
+  // If all else is as this version writes it, the version field is damaged.
+  const auto own = encode(saved.checkpoint, saved.sequence);
+  const bool isOwn = reader.ok() && bytes.substr(8).starts_with(own.substr(8));
+  KJ_REQUIRE(magic != kMagic || version <= kVersion || isOwn,
              "the checkpoint has a newer version than this program supports", path, version,
              kVersion);
-  KJ_REQUIRE(magic == kMagic && reader.ok() && sum == XXH3_64bits(bytes.data(), summed),
-             "the checkpoint is corrupt", path, offset);
+  REQUIRE_INTACT(magic == kMagic && reader.ok() && sum == XXH3_64bits(bytes.data(), summed),
+                 "the checkpoint is corrupt", path, offset);
   KJ_REQUIRE(version > 1 || saved.checkpoint.clean,
              "the previous version of trainfs-mds did not shut down cleanly, and this version "
              "cannot read its log; start the previous version and shut it down cleanly",
@@ -84,12 +88,16 @@ std::optional<Checkpoint> CheckpointFile::load() {
   if (fd_ < 0 && errno == ENOENT) return std::nullopt;
   if (fd_ < 0) KJ_FAIL_SYSCALL("open", errno, path_);
   std::optional<Saved> last;
+  uint64_t used = 0;
   for (uint64_t place : {0, 1}) {
     auto bytes = readAt(fd_, place * kPlaceBytes, kRecordBytesMax, path_);
     auto saved = decode(bytes, path_, place * kPlaceBytes);
+    used += saved.has_value();
     if (saved && (!last || saved->sequence > last->sequence)) last = std::move(saved);
   }
-  KJ_REQUIRE(last.has_value(), "the checkpoint is empty", path_);
+  REQUIRE_INTACT(last.has_value(), "the checkpoint is empty", path_);
+  REQUIRE_INTACT(used == 2 || last->sequence == 1, "the checkpoint is corrupt: a slot is empty",
+                 path_);
   sequence_ = last->sequence;
   // Its writer may have been killed, or failed, before it was on disk. Who recovers from it uses
   // pages again that only the one before needs, so it is made durable first; written anew, because

@@ -110,7 +110,7 @@ NewGeneration startGeneration(Journal& journal, const Member& self, Time now,
                        .lastIndex = journal.log().lastIndex(),
                        .formerMembers = latestMembers(journal)};
   std::erase_if(result.formerMembers, [&](const Member& each) { return each.id == self.id; });
-  const uint64_t term = result.generation << 32;
+  const uint64_t term = firstTermOf(result.generation);
   journal.saveVote({.term = term});
   applyWholeLog(journal);
 

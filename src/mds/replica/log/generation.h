@@ -17,6 +17,10 @@ constexpr uint64_t generationOfTerm(uint64_t term) {
   return term >> 32;
 }
 
+constexpr uint64_t firstTermOf(uint64_t generation) {
+  return generation << 32;
+}
+
 // Sessions with a lower ID date from before that generation.
 constexpr SessionId firstSessionOf(uint16_t mdt, uint64_t generation) {
   return {(uint64_t{mdt} << 48) | (generation << 16)};

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "mds/replica/log/generation.h"
 #include "mds/replica/log/scratch_store.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
@@ -45,16 +46,21 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   options.syncedCommits = false;
   if (last) options.meta = last->meta;
   store_ = LmdbStore::open(directory_, options);
+  // ServedMdt sets the mark again, and reports a failure.
+  store_->damage().onStop([this] {
+    (void)kj::runCatchingExceptions(
+        [&] { setReplicaMark(directory_, ReplicaMark::kDamaged, true); });
+  });
   if (!store_->knowsMemory())
     spdlog::warn("cannot find out which pages of {} are in memory, so a slow disk can delay all "
                  "requests; allow the system call mincore", directory_);
   pin_ = store_->pin();  // before anything is written
   auto applied = appliedCount(pin_->view());
-  KJ_REQUIRE(last.has_value() || applied == 0, "the checkpoint of this metadata store is missing",
-             directory_ + "/checkpoint");
-  KJ_REQUIRE(!last || applied == last->appliedCount,
-             "the checkpoint belongs to another metadata store", directory_ + "/checkpoint",
-             last->appliedCount, applied);
+  REQUIRE_INTACT(last.has_value() || applied == 0, "the checkpoint of this metadata store is missing",
+                 directory_ + "/checkpoint");
+  REQUIRE_INTACT(!last || applied == last->appliedCount,
+                 "the checkpoint belongs to another metadata store", directory_ + "/checkpoint",
+                 last->appliedCount, applied);
   // What goes back to the store as it was made must find it whole, whatever is written into it now.
   if (!last) saveFile({.appliedCount = applied, .meta = pin_->meta()});
   upgradeFormat(*store_, self);
@@ -63,11 +69,23 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   buffered_ = std::make_unique<BufferedStore>(*store_, BufferedStore::kRoomBytesDefault, saving);
   snapshot_ = prefixOf(*store_->snapshot());
   auto logOptions = options_.log;
-  logOptions.needsCut = [this] { askForCheckpoint(); };
+  logOptions.needsCut = [this] {
+    REQUIRE_INTACT(!store_->damage().stopsReplica(), "a damaged store frees no segment of the log");
+    askForCheckpoint();
+  };
+  logOptions.mayHaveLostEnd = [this](const std::string& where) {
+    spdlog::warn("the end of the log is torn or damaged: {}", where);
+    setReplicaMark(directory_, ReplicaMark::kIncomplete, true);
+  };
   logOptions.retention.storeBytes = [this] { return store_->fileBytes(); };
   log_ = std::make_unique<SegmentLog>(directory_ + "/log", snapshot_.last.index, logOptions);
-  KJ_REQUIRE(last.has_value() || log_->lastIndex() <= snapshot_.last.index,
-             "the log exists, but its checkpoint is missing", directory_ + "/checkpoint");
+  REQUIRE_INTACT(last.has_value() || log_->lastIndex() <= snapshot_.last.index,
+                 "the log exists, but its checkpoint is missing", directory_ + "/checkpoint");
+  if (const uint64_t found = log_->lastFoundIndex(); found != 0 && found < snapshot_.last.index)
+    logOptions.mayHaveLostEnd(directory_ + "/log, which ends before the checkpoint");
+  const auto logged = log_->head(snapshot_.last.index);
+  REQUIRE_INTACT(!logged || logged->term == snapshot_.last.term,
+                 "the log is corrupt: it contradicts the store", directory_ + "/log");
   if (last) vote_ = last->vote;
   vote_.term = std::max(vote_.term, snapshot_.last.term);
   saveCheckpoint(false);
@@ -104,15 +122,17 @@ void Journal::checkpoint() {
 
 void Journal::saveCheckpoint(bool clean) {
   std::lock_guard lock(checkpointing_);
+  if (store_->damage().stopsReplica()) return;
   clean &= buffered_->flush();  // what finds no room is applied from the log again
   auto pin = store_->pin();
   auto snapshot = prefixOf(pin->view());
-  store_->sync();
-  {
+  store_->checkpoint(*pin, [&] {
     std::lock_guard alsoLock(saving_);
     saveFile({.appliedCount = appliedCount(pin->view()), .clean = clean, .meta = pin->meta()});
     snapshot_ = snapshot;
-  }
+  });
+  const ReplicaGroup group{generationOfTerm(snapshot.last.term), snapshot.members};
+  if (group != group_ && saveReplicaGroup(directory_, group)) group_ = group;
   pin_ = std::move(pin);
   log_->cut(snapshot.last.index);
   std::lock_guard alsoLock(mutex_);
@@ -150,6 +170,7 @@ void Journal::checkpointForever() {
       if (asked || changed()) saveCheckpoint(false);
       log_->retained().trim();
     });
+    if (store_->damage().stopsReplica()) return;
     KJ_IF_MAYBE (exception, failure) {
       // What the disk has lost it may not report a second time.
       spdlog::critical("a checkpoint of {} failed, stopping: {}", directory_,

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "mds/replica/log/checkpoint_file.h"
+#include "mds/replica/log/replica_marks.h"
 #include "mds/replica/log/segment_log.h"
 #include "mds/state/store/buffered_store.h"
 #include "mds/state/store/lmdb_store.h"
@@ -34,7 +35,8 @@ class Journal {
  public:
   // `directory` is an MDT's store, made by mkfs. The store is as the last checkpoint has it, and
   // the log may know more. `self`: the only replica of an MDT that has never had any. Throws
-  // kj::Exception that names what is wrong and where: damaged, in use, of a newer format, no room.
+  // kj::Exception that names what is wrong and where: in use, of a newer format, no room. If a file
+  // is damaged, it is a Corruption.
   static std::unique_ptr<Journal> open(const std::string& directory, const JournalOptions& options,
                                        const Member& self);
   // In order: what was applied is durable afterwards. The log's writer must be gone.
@@ -42,6 +44,7 @@ class Journal {
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
 
+  const std::string& directory() const { return directory_; }
   Store& store() { return *buffered_; }
   const SegmentLog& log() const { return *log_; }
   Vote vote() const { return vote_; }
@@ -72,7 +75,8 @@ class Journal {
   std::unique_ptr<BufferedStore> buffered_;  // over it
   std::unique_ptr<SegmentLog> log_;
 
-  std::mutex checkpointing_;   // over the pin
+  std::mutex checkpointing_;   // over the group and the pin
+  ReplicaGroup group_;         // as it was saved
   std::unique_ptr<Pin> pin_;   // of the last checkpoint
   mutable std::mutex saving_;  // over what follows, to vote_
   CheckpointFile file_;

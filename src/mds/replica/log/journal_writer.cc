@@ -2,6 +2,7 @@
 
 #include <kj/debug.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <memory>
 #include <utility>
@@ -101,17 +102,18 @@ kj::Promise<void> JournalWriter::lookForRoom() {
 
 kj::Promise<std::vector<LogEntry>> JournalWriter::readRange(uint64_t firstIndex, size_t count,
                                                             size_t bytesMax) {
-  struct Read {
-    std::vector<LogEntry> entries;
-    kj::Own<kj::PromiseFulfiller<std::vector<LogEntry>>> fulfiller;
+  auto entries = std::make_shared<std::vector<LogEntry>>();
+  auto read = [this, entries, firstIndex, count, bytesMax] {
+    *entries = journal_.log().readRange(firstIndex, count, bytesMax);
   };
-  auto pair = kj::newPromiseAndFulfiller<std::vector<LogEntry>>();
-  auto work = std::make_shared<Read>(Read{{}, kj::mv(pair.fulfiller)});
+  return readInBackground(read).then([entries] { return std::move(*entries); });
+}
+
+kj::Promise<void> JournalWriter::readInBackground(std::function<void()> read) {
+  auto pair = kj::newPromiseAndFulfiller<void>();
+  auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(pair.fulfiller));
   std::lock_guard lock(mutex_);
-  reads_.push_back({[this, work, firstIndex, count, bytesMax] {
-                      work->entries = journal_.log().readRange(firstIndex, count, bytesMax);
-                    },
-                    [work] { work->fulfiller->fulfill(kj::mv(work->entries)); }});
+  reads_.push_back({std::move(read), [fulfiller] { (*fulfiller)->fulfill(); }});
   wakeReader_.notify_one();
   return kj::mv(pair.promise);
 }
@@ -152,7 +154,11 @@ void JournalWriter::write() {
       job = std::move(queued_.front());
       queued_.pop_front();
     }
-    KJ_IF_MAYBE (exception, kj::runCatchingExceptions([&] { job.act(); })) {
+    const auto& damage = journal_.store().damage();
+    kj::Maybe<kj::Exception> failure;
+    if (!damage.stopsReplica()) failure = kj::runCatchingExceptions([&] { job.act(); });
+    if (damage.stopsReplica()) failure = nullptr;
+    KJ_IF_MAYBE (exception, failure) {
       // What is on disk is unknown: answering either way could be wrong. A restart finds out.
       spdlog::critical("cannot commit to the metadata store, stopping: {}", words(*exception));
       std::abort();
@@ -198,6 +204,11 @@ std::vector<Applied> JournalWriter::applyWhenThereIsRoom(uint64_t index, const L
         applyEntry(journal_.store(), entry, index);
       else
         results = applyBatch(journal_.store(), all, {index, entry.term});
+      // A replay would stop at a command that has failed on a damaged page.
+      auto failed = [](const Applied& one) { return one.failure != nullptr; };
+      if (entry.kind == LogEntry::Kind::kMembers ||
+          (journal_.store().damage().isFound() && std::ranges::any_of(results, failed)))
+        journal_.checkpoint();  // it also saves the ReplicaGroup
       look();  // before the next is logged
       if (timers_ != nullptr) timers_->store.add(std::chrono::steady_clock::now() - begun, false);
       return results;

@@ -26,6 +26,10 @@ class JournalWriter final : public ReplicaStorage {
   Store& store() override { return journal_.store(); }
   Vote vote() override { return journal_.vote(); }
   void saveVote(const Vote& vote) override { journal_.saveVote(vote); }
+  bool hasMark(ReplicaMark mark) override { return hasReplicaMark(journal_.directory(), mark); }
+  void setMark(ReplicaMark mark, bool isSet) override {
+    setReplicaMark(journal_.directory(), mark, isSet);
+  }
   uint64_t firstIndex() override { return journal_.log().firstIndex(); }
   uint64_t lastIndex() override { return journal_.log().lastIndex(); }
   std::optional<LogEntry> read(uint64_t index) override { return journal_.log().read(index); }
@@ -38,6 +42,7 @@ class JournalWriter final : public ReplicaStorage {
   uint64_t firstCachedIndex() override { return journal_.log().firstCachedIndex(); }
   kj::Promise<std::vector<LogEntry>> readRange(uint64_t firstIndex, size_t count,
                                                size_t bytesMax) override;
+  kj::Promise<void> readInBackground(std::function<void()> read) override;
 
   kj::Promise<void> append(uint64_t firstIndex, std::vector<LogEntry> entries) override;
   kj::Promise<std::vector<Applied>> apply(uint64_t index, LogEntry entry,
@@ -68,7 +73,7 @@ class JournalWriter final : public ReplicaStorage {
   std::condition_variable wake_;  // of the writer
   std::condition_variable wakeReader_;
   std::deque<Job> queued_, done_;
-  std::deque<Job> reads_;  // at most one for each replica
+  std::deque<Job> reads_;  // at most one for each replica, and one for the scrub
   bool stopping_ = false;
   // Rung by the writer when done_ stops being empty: one hop between threads for what is done
   // together.

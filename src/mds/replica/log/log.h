@@ -5,11 +5,18 @@
 #include <kj/async.h>
 
 #include <memory>
+#include <set>
+#include <string>
 
 #include "mds/state/model/command.h"
 #include "mds/state/store/store.h"
 
 namespace trainfs::mds {
+
+struct ReplicaComparison {
+  std::set<std::string> problems;
+  bool isConfirmed = true;  // false: the leader's records may be wrong
+};
 
 class Log {
  public:
@@ -27,6 +34,8 @@ class Log {
   virtual bool isConfirmed() const = 0;
   // False from the moment at which another server may lead.
   virtual bool isServing() const = 0;
+  // Compares the whole store between the replicas. One that the majority outvotes repairs itself.
+  virtual kj::Promise<ReplicaComparison> compareReplicas() { return ReplicaComparison{}; }
 };
 
 }  // namespace trainfs::mds

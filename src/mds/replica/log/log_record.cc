@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "mds/state/store/store_damage.h"
 #include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
@@ -55,12 +56,15 @@ std::optional<SegmentHead> decodeSegmentHead(std::string_view bytes, std::string
   SegmentHead decoded{
       .version = version, .sequence = reader.get<uint64_t>(), .seed = reader.get<uint64_t>()};
   auto sum = reader.get<uint64_t>();
-  KJ_REQUIRE(magic == kSegmentMagic, "corrupt log segment: bad magic number in the header",
-             std::string(path));
-  KJ_REQUIRE(version <= kLogVersion, "the log has a newer version than this program supports",
-             std::string(path), version, kLogVersion);
-  KJ_REQUIRE(reader.finished() && sum == XXH3_64bits(head.data(), kHeadBytes - sizeof sum),
-             "corrupt log segment: header checksum mismatch", std::string(path));
+  REQUIRE_INTACT(magic == kSegmentMagic, "corrupt log segment: bad magic number in the header",
+                 std::string(path));
+  // If all else is as this version writes it, the version field is damaged.
+  const bool isOwn = reader.ok() && encodeSegmentHead(decoded).substr(8).starts_with(head.substr(8));
+  KJ_REQUIRE(version <= kLogVersion || isOwn,
+             "the log has a newer version than this program supports", std::string(path), version,
+             kLogVersion);
+  REQUIRE_INTACT(reader.finished() && sum == XXH3_64bits(head.data(), kHeadBytes - sizeof sum),
+                 "corrupt log segment: header checksum mismatch", std::string(path));
   return decoded;
 }
 
@@ -101,6 +105,18 @@ std::optional<LogPosition> peekFirstEntry(std::string_view segment, uint64_t see
   if (head.get<uint32_t>() != checkOf(record, seed)) return std::nullopt;
   head.get<uint64_t>();  // the payload's checksum
   return LogPosition{index, head.get<uint64_t>()};
+}
+
+bool startsWithRecordHead(std::string_view bytes, uint64_t seed, uint64_t nextIndex) {
+  Reader head(bytes);
+  head.get<uint32_t>();  // the magic number
+  Writer writer;
+  writer.put(kRecordMagic).put(head.get<uint32_t>()).put(nextIndex);
+  head.get<uint64_t>();  // the first index
+  const auto expected = writer.put(head.get<uint32_t>()).take();
+  const auto check = head.get<uint32_t>();
+  return head.ok() && (bytes.starts_with(expected) || check == checkOf(bytes, seed) ||
+                       check == checkOf(expected, seed));
 }
 
 std::optional<LogRecord> LogRecordReader::recordAt(size_t offset, size_t& bytes) const {

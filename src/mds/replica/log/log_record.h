@@ -47,6 +47,9 @@ inline constexpr size_t kSegmentPeekBytes =
     kSegmentHeadBytes + kLogRecordHeadBytes + kLogEntryHeadBytes;
 std::optional<LogPosition> peekFirstEntry(std::string_view segment, uint64_t seed);
 
+// Of this use of the segment, even if one field or the rest of the record is damaged.
+bool startsWithRecordHead(std::string_view bytes, uint64_t seed, uint64_t nextIndex);
+
 // Reads the records of a segment one after the other.
 class LogRecordReader {
  public:
@@ -59,6 +62,7 @@ class LogRecordReader {
   // Where the first bytes were skipped to get to the last record; nothing: it followed its
   // predecessor.
   std::optional<size_t> skippedAt() const { return skippedAt_; }
+  size_t offset() const { return at_; }  // the end of the record that next() has just returned
 
  private:
   std::optional<LogRecord> recordAt(size_t offset, size_t& bytes) const;

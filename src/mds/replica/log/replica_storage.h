@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "mds/replica/log/batch.h"
+#include "mds/replica/log/replica_marks.h"
 #include "mds/replica/log/retention.h"
 #include "mds/state/model/command.h"
 #include "mds/state/model/log_entry.h"
@@ -25,6 +26,8 @@ class ReplicaStorage {
   virtual Vote vote() = 0;
   // Durable when it returns: before it is, nobody may be told. Elections are rare.
   virtual void saveVote(const Vote& vote) = 0;
+  virtual bool hasMark(ReplicaMark mark) = 0;
+  virtual void setMark(ReplicaMark mark, bool isSet) = 0;  // durable when it returns
 
   virtual uint64_t firstIndex() = 0;  // of the log; what is before it is in the last checkpoint
   virtual uint64_t lastIndex() = 0;
@@ -44,7 +47,12 @@ class ReplicaStorage {
   // As SegmentLog::readRange(). It neither waits for other calls nor delays them.
   virtual kj::Promise<std::vector<LogEntry>> readRange(uint64_t firstIndex, size_t count,
                                                        size_t bytesMax) = 0;
+  // The same for other work that may wait for the disk. `read` must not throw.
+  virtual kj::Promise<void> readInBackground(std::function<void()> read) {
+    return kj::evalLater(std::move(read));
+  }
 
+  // Once damage has stopped the replica, these two may resolve without having done anything.
   // In place of what the log has from firstIndex on. Resolves when they are durable.
   virtual kj::Promise<void> append(uint64_t firstIndex, std::vector<LogEntry> entries) = 0;
   // The entry at that index, which was committed; the store has those before it. `commands`: what

@@ -14,6 +14,7 @@
 
 #include "mds/base/durable_files.h"
 #include "mds/base/system.h"
+#include "mds/state/store/store_damage.h"
 
 namespace trainfs::mds {
 namespace {
@@ -38,6 +39,13 @@ void writeOn(int fd, uint64_t at, std::string bytes, uint64_t fileBytes, const s
   uint64_t lastPage = (at + bytes.size() - 1) / kLogPageBytes * kLogPageBytes;
   if (lastPage >= at) bytes.resize(std::min(lastPage + kLogPageBytes, fileBytes) - at);
   writeAt(fd, at, bytes, path);
+}
+
+// writeOn() leaves zeros up to the end of a page. Beyond it is what an earlier use has left.
+bool hasInvalidRecordAt(std::string_view segment, size_t end, uint64_t seed, uint64_t nextIndex) {
+  if (end % kLogPageBytes == 0) return startsWithRecordHead(segment.substr(end), seed, nextIndex);
+  const auto rest = segment.substr(end, kLogPageBytes - end % kLogPageBytes);
+  return rest.find_first_not_of('\0') != rest.npos;
 }
 
 }  // namespace
@@ -74,13 +82,17 @@ void SegmentLog::openSegments() {
     if (!ours) continue;  // such as one that was not finished: makeSegment() writes it anew
     KJ_SYSCALL(segment->fd = ::open(segment->path.c_str(), O_RDWR | O_CLOEXEC), segment->path);
     auto head = readAt(segment->fd, 0, kSegmentHeadBytes, segment->path);
-    KJ_REQUIRE(head.size() == kSegmentHeadBytes, "a log segment is truncated", segment->path);
+    REQUIRE_INTACT(head.size() == kSegmentHeadBytes, "a log segment is truncated", segment->path);
     if (auto decoded = decodeSegmentHead(head, segment->path)) {
       segment->sequence = decoded->sequence;
       segment->seed = decoded->seed;
       // What the version before has written is in the store: it was stopped in order.
       segment->free = decoded->version < kLogVersion;
       sequence_ = std::max(sequence_, decoded->sequence);
+    } else if (const std::string zeros(kLogRecordHeadBytes, '\0');
+               readAt(segment->fd, kSegmentHeadBytes, zeros.size(), segment->path) != zeros) {
+      options_.mayHaveLostEnd(segment->path + ", which has records but no header");
+      writeAt(segment->fd, kSegmentHeadBytes, zeros, segment->path);
     }
     segments_.push_back(std::move(segment));
   }
@@ -114,13 +126,16 @@ void SegmentLog::load(uint64_t appliedIndex) {
   std::map<uint64_t, std::shared_ptr<Segment>> inOrder;
   for (auto& segment : segments_)
     if (!segment->free) inOrder[segment->sequence] = segment;
-  std::string tornAt;  // the last place where a segment held no record any more
+  std::string invalidAt;  // of an invalid record since the last valid one
   firstIndex_ = appliedIndex + 1;
   for (auto& [sequence, segment] : inOrder) {
     // Whoever wrote it may have been killed before that: from now on others are told of it.
     syncData(segment->fd, segment->path);
-    loadSegment(segment, appliedIndex, tornAt);
+    loadSegment(segment, appliedIndex, invalidAt);
   }
+  if (!places_.empty()) lastFoundIndex_ = firstIndex_ + places_.size() - 1;
+  if (!invalidAt.empty()) options_.mayHaveLostEnd(invalidAt);
+  for (auto& segment : segments_) restoreLength(*segment);
   if (current_ != nullptr) {
     clearEnd();
     dropFolios(current_->fd);
@@ -132,20 +147,23 @@ void SegmentLog::load(uint64_t appliedIndex) {
 }
 
 void SegmentLog::loadSegment(const std::shared_ptr<Segment>& segment, uint64_t appliedIndex,
-                             std::string& tornAt) {
+                             std::string& invalidAt) {
   struct stat status{};
   KJ_SYSCALL(fstat(segment->fd, &status), segment->path);
   auto content = readAt(segment->fd, 0, status.st_size, segment->path);
   LogRecordReader reader(content, segment->seed);
+  auto describe = [&](size_t offset) {
+    return segment->path + ", offset " + std::to_string(offset);
+  };
   while (auto record = reader.next()) {
     uint64_t next = firstIndex_ + places_.size();
-    auto where = reader.skippedAt()
-                     ? segment->path + ", offset " + std::to_string(*reader.skippedAt())
-                 : tornAt.empty() ? segment->path
-                                  : tornAt;
-    KJ_REQUIRE(record->firstIndex <= std::max(next, appliedIndex + 1),
-               "the log is corrupt: entries are missing from the middle", where, next,
-               record->firstIndex);
+    if (reader.skippedAt()) invalidAt = describe(*reader.skippedAt());
+    // An invalid record may have replaced any entry before it.
+    if (!invalidAt.empty()) places_.clear(), next = firstIndex_ = appliedIndex + 1;
+    const auto where = invalidAt.empty() ? segment->path : std::exchange(invalidAt, {});
+    REQUIRE_INTACT(record->firstIndex <= std::max(next, appliedIndex + 1),
+                   "the log is corrupt: entries are missing from the middle", where, next,
+                   record->firstIndex);
     for (uint64_t index = record->firstIndex; auto& entry : record->entries)
       enter(index++, {.segment = segment,
                       .offset = static_cast<uint64_t>(entry.bytes.data() - content.data()),
@@ -155,10 +173,23 @@ void SegmentLog::loadSegment(const std::shared_ptr<Segment>& segment, uint64_t a
     segment->lastIndex = std::max(segment->lastIndex, firstIndex_ + places_.size() - 1);
   }
   auto end = reader.skippedAt();
-  if (end) tornAt = segment->path + ", offset " + std::to_string(*end);
+  if (end && hasInvalidRecordAt(content, *end, segment->seed, firstIndex_ + places_.size()))
+    invalidAt = describe(*end);
+  if (content.size() < options_.segmentBytes) invalidAt = describe(content.size());
   bool hasRoom = end && content.size() == options_.segmentBytes;
   current_ = hasRoom ? segment : nullptr;
   if (hasRoom) at_ = *end;
+}
+
+// Of a file that was cut, which would otherwise count as a new loss at each start.
+void SegmentLog::restoreLength(const Segment& segment) const {
+  if (!readAt(segment.fd, options_.segmentBytes - 1, 1, segment.path).empty()) return;
+  const auto content = readAt(segment.fd, 0, options_.segmentBytes, segment.path);
+  LogRecordReader reader(content, segment.seed);
+  size_t end = kSegmentHeadBytes;
+  while (reader.next()) end = reader.offset();
+  writeAt(segment.fd, end, std::string(options_.segmentBytes - end, '\0'), segment.path);
+  syncData(segment.fd, segment.path);
 }
 
 // Goes on behind the last record: a segment for each start would fill the log of a server that is

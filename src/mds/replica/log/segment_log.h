@@ -30,19 +30,24 @@ struct SegmentLogOptions {
   // Called by append() when at most one of segmentsLeast is free: time for a checkpoint, and cut().
   std::function<void()> needsCut = [] {};
   RetentionOptions retention = {};
+  // The log ends with an invalid record there: a torn write, or an acknowledged one that was
+  // damaged later. Called by the constructor before it erases the record.
+  std::function<void(const std::string& where)> mayHaveLostEnd = [](const std::string&) {};
 };
 
 class SegmentLog {
  public:
   // `directory` is the log's own and is made if it is not there. `appliedIndex`: what the store
-  // has. Bytes after the last sound record are a write that was under way when the power failed.
-  // Throws kj::Exception that names the file, and the offset: damaged, an entry above appliedIndex
-  // is missing before a later one, of a newer version, no room.
+  // has. Throws Corruption that names the file and the offset if a header is damaged, or an entry
+  // above appliedIndex may be missing before a later one. Throws kj::Exception if the log has a
+  // newer version, or no room.
   SegmentLog(std::string directory, uint64_t appliedIndex, const SegmentLogOptions& options);
   ~SegmentLog();
   SegmentLog(const SegmentLog&) = delete;
   SegmentLog& operator=(const SegmentLog&) = delete;
 
+  // The last entry in the files when they were opened, even if the store has it. 0: none.
+  uint64_t lastFoundIndex() const { return lastFoundIndex_; }
   size_t entryBytesMax() const;
   // Of what can be read; lastIndex() is one less than firstIndex() if that is nothing.
   uint64_t firstIndex() const;
@@ -87,7 +92,8 @@ class SegmentLog {
   void openSegments();
   void load(uint64_t appliedIndex);
   void loadSegment(const std::shared_ptr<Segment>& segment, uint64_t appliedIndex,
-                   std::string& tornAt);
+                   std::string& invalidAt);
+  void restoreLength(const Segment& segment) const;
   void clearEnd();
   void makeSegment();
   void startSegment();
@@ -116,6 +122,7 @@ class SegmentLog {
   uint64_t recentBytes_ = 0;
   std::shared_ptr<Segment> current_;
 
+  uint64_t lastFoundIndex_ = 0;
   uint64_t at_ = 0;        // in the current one
   uint64_t sequence_ = 0;  // the last one given
 };

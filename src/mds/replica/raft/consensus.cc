@@ -130,6 +130,7 @@ struct Consensus::Library {
   raft_tracer tracer{.version = 2, .emit = trace};
   struct raft raft{};
   LogPrefix snapshot;  // the last one, for replicas that are too far behind
+  uint64_t skippedTerms = 0;
 };
 
 Consensus::Consensus(const Options& options)
@@ -164,6 +165,10 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
   KJ_REQUIRE(failure == 0, "Raft step failed; the replicas of this MDT may be inconsistent",
              raft_strerror(failure), raft_errmsg(&raft));
 
+  // A candidate may choose any term above those that it has seen.
+  const bool startsElection = raft.state == RAFT_CANDIDATE && (update.flags & (RAFT_UPDATE_CURRENT_TERM));
+  if (startsElection) raft.current_term += skippedTerms;
+
   Effects effects;
   effects.voted = update.flags & (RAFT_UPDATE_CURRENT_TERM | RAFT_UPDATE_VOTED_FOR);
   effects.roleChanged = update.flags & (RAFT_UPDATE_STATE);
@@ -186,6 +191,8 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
   }
   for (unsigned i = 0; i < update.messages.n; ++i) {
     auto& message = update.messages.batch[i];
+    if (startsElection && message.type == RAFT_REQUEST_VOTE)
+      message.request_vote.term += skippedTerms;
     // Who was asked to lead may disturb others at once, not each time he tries it again.
     if (event.type == RAFT_TIMEOUT && message.type == RAFT_REQUEST_VOTE)
       message.request_vote.disrupt_leader = false;
@@ -270,6 +277,10 @@ void Consensus::setElectionTimeout(std::chrono::milliseconds timeout) {
   if (wanted != library_->raft.election_timeout) raft_set_election_timeout(&library_->raft, wanted);
 }
 
+void Consensus::skipTerms(uint64_t count) {
+  library_->skippedTerms = count;
+}
+
 Consensus::Effects Consensus::persisted(Instant now, uint64_t index) {
   raft_event event{};
   event.type = RAFT_PERSISTED_ENTRIES;
@@ -289,6 +300,23 @@ bool Consensus::mayHaveForgottenLeader(Instant now, const raft_message& message)
 bool Consensus::isOverdue(const raft_message& message) const {
   return message.type == RAFT_REQUEST_VOTE && message.request_vote.disrupt_leader &&
          message.request_vote.last_log_index < lastIndex();
+}
+
+// Only a leader whose voters had lost entries can do that. Terms never decrease along a log.
+bool Consensus::contradictsCommitted(const raft_message& message,
+                                     const std::vector<LogEntry>& entries) const {
+  if (isOfEarlierLeader(message, vote().term)) return false;
+  const uint64_t committed = std::max(committedIndex(), library_->snapshot.last.index);
+  auto differs = [&](uint64_t index, uint64_t term) {
+    if (index == 0 || index > committed) return false;
+    return termOf(index) != 0 ? term != termOf(index) : term > termOf(committed);
+  };
+  if (message.type == RAFT_INSTALL_SNAPSHOT)
+    return differs(message.install_snapshot.last_index, message.install_snapshot.last_term);
+  if (message.type != RAFT_APPEND_ENTRIES) return false;
+  uint64_t index = message.append_entries.prev_log_index;
+  return differs(index, message.append_entries.prev_log_term) ||
+         std::ranges::any_of(entries, [&](auto& entry) { return differs(++index, entry.term); });
 }
 
 // A leader that did not hear this replica's answers may go on from a place that the log here does
@@ -314,6 +342,7 @@ std::optional<Consensus::Effects> Consensus::receive(Instant now, const Member& 
   if (!message || !areSound(*message, entries)) return std::nullopt;
   if (mayHaveForgottenLeader(now, *message) || isOverdue(*message)) return Effects{};
   if (isLateVote(*message, library_->raft)) return Effects{};
+  if (contradictsCommitted(*message, entries)) return Effects{.forked = true};
   skipKnown(*message, entries);
   message->server_id = from.id;
   message->server_address = from.address.c_str();

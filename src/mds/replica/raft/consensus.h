@@ -59,6 +59,8 @@ class Consensus {
     ReplicaId installFrom = 0;
     std::vector<Message> messages;
     bool roleChanged = false, committed = false;  // isLeader(), committedIndex()
+    // The leader lacks an entry that this replica knows to be committed. Nothing has changed.
+    bool forked = false;
   };
 
   // The first step. `entries`: all that the log has from firstIndex on, up to the snapshot at
@@ -68,6 +70,8 @@ class Consensus {
   Effects timeout(Instant now);  // at timeoutAt()
   // Never below Options::electionTimeout.
   void setElectionTimeout(std::chrono::milliseconds timeout);
+  // Elections that this replica starts from now on leave out so many terms.
+  void skipTerms(uint64_t count);
   Effects persisted(Instant now, uint64_t index);
   // A message's head and entries, as they came: of each sender in the order in which it sent them,
   // or not at all. Nothing: it makes no sense, and the sender is not to be listened to.
@@ -107,6 +111,8 @@ class Consensus {
   struct raft& state() const;
   bool mayHaveForgottenLeader(Instant now, const raft_message& message) const;
   bool isOverdue(const raft_message& message) const;
+  bool contradictsCommitted(const raft_message& message,
+                            const std::vector<LogEntry>& entries) const;
   void skipKnown(raft_message& message, std::vector<LogEntry>& entries) const;
   std::unique_ptr<Library> library_;
   const std::chrono::milliseconds electionTimeout_;
@@ -115,5 +121,16 @@ class Consensus {
 
 // The head of a message that carries entries, as if it had the first `entries` of them only.
 std::string withFewerEntries(std::string_view head, size_t entries);
+
+// A head that every replica ignores, for a message that carries something else.
+const std::string& idleHead();
+
+// A request for a vote, or the reply to one.
+struct Ballot {
+  std::optional<LogPosition> candidate;  // the end of its log; nothing in a reply
+};
+std::optional<Ballot> ballotOf(std::string_view head);
+// How far the log of the leader that has sent this reaches at least. 0: the head does not tell.
+uint64_t leaderIndexOf(std::string_view head);
 
 }  // namespace trainfs::mds

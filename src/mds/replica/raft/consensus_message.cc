@@ -2,6 +2,8 @@
 
 #include <kj/debug.h>
 
+#include <algorithm>
+
 #include "mds/replica/raft/consensus.h"
 #include "trainfs/base/codec.h"
 
@@ -119,6 +121,32 @@ std::string withFewerEntries(std::string_view head, size_t entries) {
              entries <= message->append_entries.n_entries);
   message->append_entries.n_entries = static_cast<unsigned>(entries);
   return encodeMessage(*message, none);
+}
+
+// A refusal in a term that has no election.
+const std::string& idleHead() {
+  static const std::string head = encodeMessage(
+      {.type = RAFT_REQUEST_VOTE_RESULT,
+       .request_vote_result = {.version = 2, .term = 1, .vote_granted = false, .pre_vote = true}},
+      {});
+  return head;
+}
+
+std::optional<Ballot> ballotOf(std::string_view head) {
+  LogPrefix none;
+  const auto message = decodeMessage(head, none);
+  if (message && message->type == RAFT_REQUEST_VOTE_RESULT) return Ballot{};
+  if (!message || message->type != RAFT_REQUEST_VOTE) return std::nullopt;
+  const auto& request = message->request_vote;
+  return Ballot{LogPosition{request.last_log_index, request.last_log_term}};
+}
+
+uint64_t leaderIndexOf(std::string_view head) {
+  LogPrefix none;
+  const auto message = decodeMessage(head, none);
+  if (!message || message->type != RAFT_APPEND_ENTRIES) return 0;
+  const auto& args = message->append_entries;
+  return std::max(args.prev_log_index + args.n_entries, args.leader_commit);
 }
 
 raft_configuration toLibrary(const Members& members) {

@@ -30,6 +30,7 @@ constexpr uint64_t kCompactEvery = 4096;
 constexpr kj::Duration kSlowedWritersPause = 5 * kj::MILLISECONDS;
 // However slow a copier is. Evictions and changes of chains wait in the same queue as mutations.
 constexpr std::chrono::seconds kSlowedWaitMax{3};
+constexpr std::chrono::seconds kYieldPause{10};  // commands wait during each attempt
 constexpr int kCatchUpRoundsMax = 10;
 constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
@@ -72,8 +73,25 @@ Replica::Replica(ReplicaStorage& storage, ReplicaPeers& peers, kj::Timer& timer,
                 .tailFirst = [this] { return tailFirst_; },
                 .send = std::bind_front(&Replica::sendLetter, this),
                 .compact = [this] { compact(); }}),
+      damage_(storage.store().damage()),
+      gate_(now() + options.startWait, storage.hasMark(ReplicaMark::kIncomplete)),
+      termSkip_(gate_.justStarted(now()), options.seed),
+      scrub_(storage, consensus_, timer, options.self.id,
+             {.serves = [this] { return isServing(); },
+              .applied = [this] { return applied_; },
+              .asked = [this] { return asked_; },
+              .sendStep = [this](auto& to, auto step) {
+                post(to, {.head = idleHead(), .scrubStep = std::move(step)});
+              },
+              .sendDigest = [this](auto& to, auto digest) {
+                post(to, {.head = idleHead(), .scrubDigest = digest});
+              }}),
+      isForked_(storage.hasMark(ReplicaMark::kForked)),
       tasks_(*this) {
   start();
+  tasks_.add(announceLog());
+  tasks_.add(watchRoom());
+  tasks_.add(scrub_.run(options.scrub));
   tasks_.add(watchTime());
   tasks_.add(proposeForever());
 }
@@ -98,7 +116,7 @@ void Replica::start() {
   for (uint64_t index = first; index < tailFirst_; ++index) {
     auto entry = storage_.head(index);
     if (entry && entry->kind == LogEntry::Kind::kMembers) entry = storage_.read(index);
-    KJ_REQUIRE(entry.has_value(), "cannot read a log entry", index);
+    REQUIRE_INTACT(entry.has_value(), "cannot read a log entry", index);
     entries.push_back(std::move(*entry));
   }
   handle(consensus_.start(now(), storage_.vote(), snapshot, first, std::move(entries), retained));
@@ -107,13 +125,15 @@ void Replica::start() {
 // ---- what consensus asks for ----
 
 void Replica::handle(Consensus::Effects effects) {
-  if (copyFrom_) return;
+  if (!takesPart()) return;
+  if (!isDamaged()) damage_.setReplicated(!(isAlone() && consensus_.isLeader()));
   if (effects.voted) storage_.saveVote(consensus_.vote());
   if (effects.install) return noteCopyFrom(effects.installFrom);
   if (!effects.append.empty()) persist(effects.firstIndex, std::move(effects.append));
   if (consensus_.isLeader()) catchUp_.updateRetention();
   for (auto& message : effects.messages) send(message);
   if (effects.roleChanged) noteRole();
+  if (isDamaged()) changed_.notify();
   endHandOver();
   applyCommitted();
   if (consensus_.timeoutAt() < awaited_) timeoutSooner_.notify();
@@ -133,7 +153,7 @@ void Replica::persist(uint64_t firstIndex, std::vector<LogEntry> entries) {
 void Replica::persisted() {
   auto done = appending_.front();
   appending_.pop_front();
-  if (done.end > done.firstIndex) handle(consensus_.persisted(now(), done.end - 1));
+  if (done.end > done.firstIndex && !isDamaged()) handle(consensus_.persisted(now(), done.end - 1));
 }
 
 std::optional<LogEntry> Replica::entryAt(uint64_t index) {
@@ -156,25 +176,55 @@ void Replica::send(Consensus::Message& message) {
 }
 
 void Replica::sendLetter(const Member& to, std::string head, std::vector<LogEntry> entries) {
-  peers_.send(to, {.from = options_.self,
-                   .sent = {term(), static_cast<uint64_t>(preciseNow().count())},
-                   .heard = lastSent_[to.id],
-                   .head = std::move(head),
-                   .entries = std::move(entries),
-                   .keepFrom = catchUp_.keepFrom()});
+  post(to, {.sent = {.at = static_cast<uint64_t>(preciseNow().count())},
+            .heard = lastSent_[to.id],
+            .head = std::move(head),
+            .entries = std::move(entries)});
+}
+
+void Replica::post(const Member& to, ReplicaLetter letter) {
+  letter.from = options_.self;
+  letter.sent.term = term();
+  letter.keepFrom = catchUp_.keepFrom();
+  letter.standing = {
+      .last = positionAt(consensus_.lastIndex()),
+      .match = positionAt(consensus_.matchIndex(to.id)),
+      .justStarted = gate_.justStarted(now()),
+      .isFitToLead = storage_.room() == Room::kPlenty && !isDamaged() && !gate_.isIncomplete()};
+  peers_.send(to, std::move(letter));
 }
 
 void Replica::receive(ReplicaLetter letter) {
-  if (copyFrom_) return;
+  if (!takesPart()) return;
+  noteStanding(letter);
+  if (letter.head == idleHead()) {
+    auto leader = consensus_.leader();
+    if (!leader || letter.sent.term != term() || isDamaged()) return;
+    if (letter.scrubStep && leader->id == letter.from.id) scrub_.receive(*letter.scrubStep);
+    if (letter.scrubDigest && isLeader()) scrub_.receive(letter.from.id, *letter.scrubDigest);
+    return;
+  }
+  if (!admitsBallot(letter)) return;
   auto effects = consensus_.receive(now(), letter.from, letter.head, std::move(letter.entries));
   if (!effects) {
     spdlog::warn("ignoring an invalid Raft message from the replica at {}", letter.from.address);
     return;
   }
+  if (effects->forked) return noteFork(letter.from);
   auto leader = consensus_.leader();
   if (leader && leader->id == letter.from.id && letter.sent.term == term()) {
     lastSent_[letter.from.id] = letter.sent;
     catchUp_.follow(letter.keepFrom);
+    if (letter.standing && hasLost(letter.standing->match)) {
+      // libraft never sends an entry again that was acknowledged.
+      spdlog::error("this replica has lost log entries that it acknowledged; was its disk restored?");
+      storage_.setMark(ReplicaMark::kIncomplete, true);
+      storage_.saveVote({term(), leader->id});
+      return noteCopyFrom(leader->id);
+    }
+    gate_.noteLeader(term(),
+                     letter.standing ? letter.standing->last.index : leaderIndexOf(letter.head));
+    openGateIfCaughtUp();
   }
   if (consensus_.isLeader()) {
     auto& heard = heard_[letter.from.id];
@@ -190,9 +240,12 @@ void Replica::receive(ReplicaLetter letter) {
 void Replica::applyCommitted() {
   uint64_t last =
       isAlone() && consensus_.isLeader() ? consensus_.lastIndex() : consensus_.committedIndex();
-  while (asked_ < last && asked_ < applied_ + kApplyingMax) {
+  last = std::min(last, scrub_.applyLimit());
+  while (asked_ < last && asked_ < applied_ + kApplyingMax && !isDamaged()) {
     uint64_t index = ++asked_;
     auto entry = entryAt(index);
+    if (!entry) damage_.note(fmt::format("entry {} of its log cannot be read", index));
+    if (isDamaged()) return;
     KJ_REQUIRE(entry.has_value(), "a committed entry is missing from the log", index);
     std::vector<Command> commands;
     if (auto own = proposed_.find(index); own != proposed_.end())
@@ -205,7 +258,9 @@ void Replica::applyCommitted() {
 }
 
 void Replica::applied(uint64_t index, const LogEntry& entry, std::vector<Applied> results) {
+  if (isDamaged()) return changed_.notify();
   applied_ = index;
+  scrub_.noteApplied();
   while (!tail_.empty() && tailFirst_ <= index) tail_.pop_front(), ++tailFirst_;
   if (auto own = proposed_.extract(index)) {
     auto& answers = own.mapped().answers;
@@ -227,7 +282,7 @@ void Replica::applied(uint64_t index, const LogEntry& entry, std::vector<Applied
 }
 
 void Replica::noteRole() {
-  bool leads = consensus_.isLeader();
+  bool leads = isLeader();
   if (!leads) rejectAll();
   if (leads && servesFrom_ == 0) {
     bool begins = !isLastOwn();
@@ -242,7 +297,9 @@ void Replica::noteRole() {
   if (!leads) servesFrom_ = 0;
   bool elected = leads && applied_ >= servesFrom_;
   serving_ = serving_ && elected;
-  if (std::exchange(elected_, elected) == elected) return;
+  const bool wasElected = std::exchange(elected_, elected);
+  openGateIfCaughtUp();
+  if (wasElected == elected) return;
   changed_.notify();
   heardMore_.notify();
 }
@@ -279,7 +336,7 @@ void Replica::compact() {
 // Most steps put the timeout off, which is seen when the earlier one is over.
 kj::Promise<void> Replica::watchTime() {
   ElectionPatience patience(options_.electionTimeout, options_.electionFactorMax);
-  while (!copyFrom_) {
+  while (takesPart()) {
     awaited_ = consensus_.timeoutAt();
     if (awaited_ <= now()) {
       handle(consensus_.timeout(now()));
@@ -291,10 +348,101 @@ kj::Promise<void> Replica::watchTime() {
   }
 }
 
+// ---- storage that is damaged, incomplete or full ----
+
+void Replica::noteStanding(const ReplicaLetter& letter) {
+  const bool justStarted = letter.standing && letter.standing->justStarted;
+  if (!justStarted) gate_.noteRunningPeer();
+  if (consensus_.isLeader() || leader())
+    termSkip_.noteLeader();
+  else
+    termSkip_.notePeer(letter.from.id, justStarted);
+  consensus_.skipTerms(termSkip_.count(consensus_.voters()));
+  if (letter.standing && letter.standing->isFitToLead)
+    fitToLead_.insert(letter.from.id);
+  else
+    fitToLead_.erase(letter.from.id);
+  if (!letter.standing) return scrub_.noteOlderPeer(letter.from.id);
+  gate_.noteLog(now(), letter.from.id, letter.standing->last);
+  scrub_.notePeer(letter.from.id);
+}
+
+// A candidate counts its own vote, so it must not take the others' either.
+bool Replica::admitsBallot(const ReplicaLetter& letter) {
+  const auto ballot = gate_.isOpen(now()) ? std::nullopt : ballotOf(letter.head);
+  if (!ballot) return true;
+  if (ballot->candidate) gate_.noteLog(now(), letter.from.id, *ballot->candidate);
+  auto others = consensus_.voterIds();
+  std::erase(others, options_.self.id);
+  return gate_.admits(now(), ballot->candidate.value_or(positionAt(consensus_.lastIndex())), others);
+}
+
+bool Replica::hasLost(const LogPosition& acknowledged) const {
+  const uint64_t own = consensus_.termOf(acknowledged.index);
+  return acknowledged.index > consensus_.lastIndex() ||
+         (own != 0 && acknowledged.term != 0 && own != acknowledged.term);
+}
+
+void Replica::noteFork(const Member& leader) {
+  spdlog::error("the leader at {} lacks committed log entries that this replica has; this replica "
+                "keeps them, and no longer votes or serves; see 'tfs health'", leader.address);
+  storage_.setMark(ReplicaMark::kForked, true);
+  isForked_ = true;
+  noteRole();
+}
+
+void Replica::openGateIfCaughtUp() {
+  if (gate_.isOpen(now()) || !takesPart()) return;
+  if (!elected_ && !gate_.hasCaughtUp(positionAt(applied_))) return;
+  if (gate_.isIncomplete()) storage_.setMark(ReplicaMark::kIncomplete, false);
+  gate_ = VoteGate({}, false);
+}
+
+// Otherwise the replicas would learn of each other only from their requests for votes.
+kj::Promise<void> Replica::announceLog() {
+  while (!gate_.isOpen(now())) {
+    co_await timer_.afterDelay(options_.electionTimeout.count() * 3 / 4 * kj::MILLISECONDS);
+    if (leader() || !takesPart()) continue;
+    for (auto& member : members())
+      if (member.id != options_.self.id) post(member, {.head = idleHead()});
+  }
+}
+
+void Replica::yieldIfFull() {
+  if (!isLeader() || storage_.room() == Room::kPlenty || now() < mayYieldAt_) return;
+  if (!fitToLead_.contains(successor(0)) || !handOver(0)) return;
+  mayYieldAt_ = now() + kYieldPause;
+  spdlog::warn("asking another replica to lead, because this one's store is full");
+}
+
+// An idle replica must notice free space too, and a full one may be unable to begin serving.
+kj::Promise<void> Replica::watchRoom() {
+  for (bool isLooking = false;;) {
+    co_await timer_.afterDelay(2 * kj::SECONDS);
+    yieldIfFull();
+    if (storage_.room() != Room::kPlenty && !std::exchange(isLooking, true))
+      tasks_.add(storage_.lookForRoom().then([&isLooking] { isLooking = false; }));
+  }
+}
+
+ReplicaCondition Replica::condition() const {
+  auto with = [&](ReplicaFault fault, std::string detail) {
+    return ReplicaCondition{fault, std::move(detail), storage_.room() != Room::kPlenty};
+  };
+  if (isForked_) return with(ReplicaFault::kForked, "it has committed changes that the leader lacks");
+  if (damage_.isFound())
+    return with(ReplicaFault::kDamaged, "its store is corrupt: " + damage_.reason());
+  if (gate_.isIncomplete())
+    return with(ReplicaFault::kIncomplete, "it may have lost log entries that it acknowledged");
+  if (isLeader() && scrub_.isUndecided())
+    return with(ReplicaFault::kDiverged, "the replicas' records differ, and no majority agrees");
+  return with(ReplicaFault::kNone, "");
+}
+
 // ---- what the leader is asked ----
 
 kj::Promise<Outcome> Replica::append(Command command) {
-  if (!serving_) return deposed();
+  if (!isServing()) return deposed();
   auto bytes = encodeCommand(command);
   if (bytes.size() > kCommandBytesMax)
     return KJ_EXCEPTION(FAILED, "the command is too large for the log", bytes.size());
@@ -313,7 +461,8 @@ kj::Promise<Outcome> Replica::append(Command command) {
 // nothing: it will be deposed and refuse all that waits, or go on when the time for that is over.
 bool Replica::mayPropose() const {
   size_t underWayMax = isAlone() ? 2 : 1;
-  return !waiting_.empty() && proposed_.size() < underWayMax && !consensus_.isTransferring();
+  return !waiting_.empty() && proposed_.size() < underWayMax && !consensus_.isTransferring() &&
+         !isDamaged();
 }
 
 size_t Replica::overdueBytes() const {
@@ -331,6 +480,7 @@ kj::Promise<void> Replica::proposeForever() {
     while (!mayPropose()) co_await proposing_.wait();
     if (storage_.room() != Room::kPlenty) {
       co_await storage_.lookForRoom();
+      yieldIfFull();
       if (!mayPropose()) continue;
     }
     const size_t allowedBytes = std::max(catchUp_.allowedBytes(), overdueBytes());
@@ -444,13 +594,15 @@ bool Replica::hears(const Members& members) const {
 }
 
 ReplicaId Replica::successor(ReplicaId wanted) const {
+  auto rank = [&](ReplicaId id) {
+    return std::pair(fitToLead_.contains(id), consensus_.matchIndex(id));
+  };
   ReplicaId best = 0;
   for (auto& member : members()) {
     bool may = member.role == Member::Role::kVoter && member.id != options_.self.id &&
                (wanted == 0 || member.id == wanted);
     if (!may || !hears({member})) continue;
-    if (best == 0 || consensus_.matchIndex(member.id) > consensus_.matchIndex(best))
-      best = member.id;
+    if (best == 0 || rank(member.id) > rank(best)) best = member.id;
   }
   return best;
 }
@@ -498,7 +650,7 @@ Consensus::Instant Replica::heardSince(const std::vector<ReplicaId>& voters, uin
 // Who has heard of this leader votes for no other until an election's time is over. A quarter of it
 // is for clocks that go at another pace. Who has asked another one to lead may be replaced at once.
 bool Replica::isConfirmed() const {
-  if (!serving_ || isAlone()) return serving_;
+  if (!isServing() || isAlone()) return isServing();
   auto asked = preciseNow();
   return heardSince(consensus_.voterIds(), reliedFrom_) + options_.electionTimeout * 3 / 4 > asked;
 }
@@ -506,14 +658,15 @@ bool Replica::isConfirmed() const {
 kj::Promise<void> Replica::confirm() {
   auto asked = preciseNow();
   bool sure = isConfirmed();
-  while (serving_ && !sure) {
+  while (isServing() && !sure) {
     co_await heardMore_.wait();
     sure = heardSince(consensus_.voterIds()) > asked;
   }
-  if (!serving_) kj::throwFatalException(deposed());
+  if (!isServing()) kj::throwFatalException(deposed());
 }
 
 void Replica::taskFailed(kj::Exception&& exception) {
+  if (isDamaged()) return changed_.notify();
   spdlog::critical("fatal error in the replica, stopping: {}", words(exception));
   std::abort();
 }

@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,9 @@
 #include "mds/replica/log/replica_storage.h"
 #include "mds/replica/raft/catch_up.h"
 #include "mds/replica/raft/consensus.h"
+#include "mds/replica/raft/store_scrub.h"
+#include "mds/replica/raft/vote_gate.h"
+#include "protocol/status/replica_condition.h"
 
 namespace trainfs::mds {
 
@@ -46,6 +50,10 @@ struct ReplicaLetter {
   std::string head;  // Consensus::Message
   std::vector<LogEntry> entries;
   uint64_t keepFrom = 0;  // see CatchUp; it counts only from the leader
+  std::optional<Standing> standing = {};  // nothing: an older program
+  // These come with idleHead().
+  std::optional<ScrubStep> scrubStep = {};
+  std::optional<ScrubDigest> scrubDigest = {};
 };
 
 // The way to the others. Letters to one replica arrive in order, or not at all.
@@ -62,6 +70,8 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
     std::chrono::milliseconds electionTimeout{1000}, heartbeat{100};
     int64_t electionFactorMax = 1;  // see ElectionPatience
     uint32_t seed = 0;  // see Consensus::Options
+    std::chrono::milliseconds startWait{0};  // see VoteGate
+    ScrubPace scrub = {};
   };
   // All outlive it. `clock` says whether it may still lead, so it is read anew each time, and goes
   // on while this process or its machine is stopped: a timer's time does not.
@@ -74,16 +84,21 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   kj::Promise<Outcome> append(Command command) override;
   kj::Promise<void> confirm() override;
   bool isConfirmed() const override;
+  kj::Promise<ReplicaComparison> compareReplicas() override { return scrub_.compareAll(); }
 
   // True: it leads, its store has all that was ever answered, and from now on it serves, until
   // isServing() says that others may have led since. What was known besides the store is void then.
-  bool serve() { return serving_ = elected_; }
-  bool isServing() const override { return serving_; }
+  bool serve() { return serving_ = elected_ && !isDamaged(); }
+  bool isServing() const override { return serving_ && !isDamaged(); }
+  // It logs and applies nothing more, and can only hand over the lead. See StoreRepair.
+  bool isDamaged() const { return damage_.stopsReplica(); }
   // It lacks what the log of this one does not have any more, and is to be made anew on a copy of
   // its store. Until then it takes no part.
   const std::optional<Member>& copyFrom() const { return copyFrom_; }
   kj::Promise<void> changed() { return changed_.wait(); }  // any of the above
 
+  ReplicaCondition condition() const;  // without the sizes
+  bool isLeader() const { return consensus_.isLeader() && !isForked_; }
   std::optional<Member> leader() const { return consensus_.leader(); }
   uint64_t appliedIndex() const { return applied_; }
   uint64_t term() const { return consensus_.vote().term; }
@@ -109,6 +124,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   bool handOver(ReplicaId to);
 
   uint64_t retainedLogBytes() const { return storage_.retention(0).bytes; }
+  uint64_t storeBytes() const { return storage_.retention(0).storeBytes; }
   uint64_t entries() const { return entries_; }  // proposed, for tests and metrics
 
  private:
@@ -145,6 +161,18 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   void compact();
   kj::Promise<void> watchTime();
 
+  bool takesPart() const { return !copyFrom_ && !isForked_; }
+  LogPosition positionAt(uint64_t index) const { return {index, consensus_.termOf(index)}; }
+  void post(const Member& to, ReplicaLetter letter);  // adds the sender and its standing
+  void noteStanding(const ReplicaLetter& letter);
+  bool admitsBallot(const ReplicaLetter& letter);
+  bool hasLost(const LogPosition& acknowledged) const;
+  void noteFork(const Member& leader);
+  void openGateIfCaughtUp();
+  kj::Promise<void> announceLog();
+  void yieldIfFull();
+  kj::Promise<void> watchRoom();
+
   bool mayPropose() const;
   size_t overdueBytes() const;  // of the waiting commands that a copy may not delay further
   kj::Promise<void> proposeForever();
@@ -166,6 +194,13 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   const Options options_;
   Consensus consensus_;
   CatchUp catchUp_;
+  StoreDamage& damage_;
+  VoteGate gate_;
+  TermSkip termSkip_;
+  StoreScrub scrub_;
+  bool isForked_ = false;
+  std::set<ReplicaId> fitToLead_;
+  Consensus::Instant mayYieldAt_{};
 
   // The log's end, as far as it is not applied yet; the rest is the storage's.
   uint64_t tailFirst_ = 1;

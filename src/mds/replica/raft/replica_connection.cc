@@ -33,7 +33,8 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
                           .floor = greeting.getFloor(),
                           .term = greeting.getTerm(),
                           .appliedIndex = greeting.getAppliedIndex(),
-                          .identity = decodeFileSystemId(greeting.getIdentity())};
+                          .identity = decodeFileSystemId(greeting.getIdentity()),
+                          .isElected = greeting.getElected()};
   for (auto server : greeting.getServers())
     if (connection->servers.size() < kMdtServersMax) connection->servers.push_back(server.cStr());
   // Starts the lookups that a failover will need. They go on without the promises.
@@ -67,6 +68,15 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
   KJ_REQUIRE(response.getError() == 0, "the replica refused the request", response.getMessage());
   connection->replica = response.getReplica();
   co_return kj::mv(connection);
+}
+
+kj::Promise<Members> askMembers(const Network& network, ReplicaConnection& connection) {
+  auto response =
+      co_await network.timer.timeoutAfter(kPatience, connection.mds.replicasRequest().send());
+  Members members;
+  for (auto member : response.getStatus().getMembers())
+    if (members.size() < kMdtServersMax) members.push_back(decode(member));
+  co_return members;
 }
 
 }  // namespace trainfs::mds

@@ -33,6 +33,7 @@ struct ServerGreeting {
   FeatureLevel highestLevel = 0, floor = 0;
   uint64_t term = 0, appliedIndex = 0;
   FileSystemId identity;
+  bool isElected = false;  // it may not serve yet, and then has no `term`
 };
 
 struct ReplicaConnection {
@@ -56,5 +57,7 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
 kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
                                                          const ReplicaIdentity& identity,
                                                          const Member& to);
+// The replicas of its MDT, as that server knows them.
+kj::Promise<Members> askMembers(const Network& network, ReplicaConnection& connection);
 
 }  // namespace trainfs::mds

@@ -12,6 +12,22 @@ void encodeMoment(const ReplicaLetter::Moment& in, rpc::Moment::Builder out) {
   out.setAt(in.at);
 }
 
+void encodeStanding(const Standing& in, rpc::Standing::Builder out) {
+  out.setLastIndex(in.last.index);
+  out.setLastTerm(in.last.term);
+  out.setMatchIndex(in.match.index);
+  out.setMatchTerm(in.match.term);
+  out.setJustStarted(in.justStarted);
+  out.setFitToLead(in.isFitToLead);
+}
+
+Standing decodeStanding(rpc::Standing::Reader in) {
+  return {.last = {in.getLastIndex(), in.getLastTerm()},
+          .match = {in.getMatchIndex(), in.getMatchTerm()},
+          .justStarted = in.getJustStarted(),
+          .isFitToLead = in.getFitToLead()};
+}
+
 }  // namespace
 
 void encode(const Member& in, rpc::Member::Builder out) {
@@ -35,6 +51,21 @@ void encode(const ReplicaLetter& in, rpc::Letter::Builder out) {
   encodeMoment(in.heard, out.initHeard());
   out.setHead(bytes(in.head));
   out.setKeepFrom(in.keepFrom);
+  if (in.standing) encodeStanding(*in.standing, out.initStanding());
+  if (in.scrubStep) {
+    auto step = out.initScrubStep();
+    step.setNumber(in.scrubStep->number);
+    step.setIndex(in.scrubStep->index);
+    step.setFrom(bytes(in.scrubStep->from));
+    step.setReadsRecords(in.scrubStep->readsRecords);
+    step.setOutvoted(in.scrubStep->outvoted);
+  }
+  if (in.scrubDigest) {
+    auto digest = out.initScrubDigest();
+    digest.setNumber(in.scrubDigest->number);
+    digest.setRecords(in.scrubDigest->records);
+    digest.setChanges(in.scrubDigest->changes);
+  }
   auto entries = out.initEntries(in.entries.size());
   for (size_t i = 0; i < in.entries.size(); ++i) {
     auto& entry = in.entries[i];
@@ -50,6 +81,12 @@ ReplicaLetter decode(rpc::Letter::Reader in, const Member& from) {
                        .heard = {in.getHeard().getTerm(), in.getHeard().getAt()},
                        .head = std::string(text(in.getHead())),
                        .keepFrom = in.getKeepFrom()};
+  if (in.hasStanding()) letter.standing = decodeStanding(in.getStanding());
+  if (auto step = in.getScrubStep(); in.hasScrubStep())
+    letter.scrubStep = {step.getNumber(), step.getIndex(), std::string(text(step.getFrom())),
+                        step.getReadsRecords(), step.getOutvoted()};
+  if (auto digest = in.getScrubDigest(); in.hasScrubDigest())
+    letter.scrubDigest = {digest.getNumber(), digest.getRecords(), digest.getChanges()};
   for (auto entry : in.getEntries()) {
     auto kind = static_cast<LogEntry::Kind>(entry.getKind());
     KJ_REQUIRE(kind >= LogEntry::Kind::kCommands && kind <= LogEntry::Kind::kMembers,

@@ -8,6 +8,7 @@
 
 #include "mds/base/durable_files.h"
 #include "mds/replica/log/checkpoint_file.h"
+#include "mds/replica/log/replica_marks.h"
 #include "mds/replica/net/wire.h"
 #include "mds/replica/raft/identity_keeper.h"
 #include "mds/state/namespace/namespace.h"
@@ -39,19 +40,16 @@ void rename(const std::string& from, const std::string& to, const std::string& d
 
 }  // namespace
 
-kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& identity,
-                            const Member& from, std::string directory, LmdbOptions options,
-                            Vote vote) {
+kj::Promise<uint64_t> fetchStore(const Network& network, ReplicaConnection& connection,
+                                 uint64_t leaderTerm, Store& store) {
   auto& timer = network.timer;
-  auto connection = co_await connectToReplica(network, identity, from);
-  auto copy =
-      (co_await timer.timeoutAfter(kCopyAnswerMax, connection->replica.copyStoreRequest().send()))
-          .getCopy();
-  StoreDraft draft(std::move(directory), std::move(options));
+  auto request = connection.replica.copyStoreRequest();
+  request.setLeaderTerm(leaderTerm);
+  auto copy = (co_await timer.timeoutAfter(kCopyAnswerMax, request.send())).getCopy();
   uint64_t bytes = 0;
   for (bool end = false; !end;) {
     auto answer = co_await timer.timeoutAfter(kCopyAnswerMax, copy.nextRequest().send());
-    auto txn = draft.store().begin();
+    auto txn = store.begin();
     for (auto pair : answer.getPairs()) {
       txn->put(text(pair.getKey()), text(pair.getValue()));
       bytes += pair.getKey().size() + pair.getValue().size();
@@ -59,8 +57,20 @@ kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& ident
     txn->commit();
     end = answer.getEnd();
   }
+  KJ_REQUIRE(prefixOf(*store.snapshot()).last.index != 0,
+             "the source replica has no metadata to copy");
+  co_return bytes;
+}
+
+kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& identity,
+                            const Member& from, std::string directory, LmdbOptions options,
+                            Vote vote) {
+  auto connection = co_await connectToReplica(network, identity, from);
+  StoreDraft draft(directory, std::move(options));
+  const uint64_t bytes = co_await fetchStore(network, *connection, 0, draft.store());
   auto last = prefixOf(*draft.store().snapshot()).last;
-  KJ_REQUIRE(last.index != 0, "the source replica has no metadata to copy", from.address);
+  if (hasReplicaMark(directory + "/mdt", ReplicaMark::kIncomplete))
+    setReplicaMark(draft.path(), ReplicaMark::kIncomplete, true);
   draft.finish(vote, identity.keeper->record());
   spdlog::info("copied {} MiB of metadata from the replica at {}, up to log entry {}", bytes / kMiB,
                from.address, last.index);
@@ -76,15 +86,20 @@ StoreDraft::StoreDraft(std::string directory, LmdbOptions options)
   store_ = LmdbStore::open(path, options);
 }
 
+std::string StoreDraft::path() const {
+  return unfinishedOf(directory_);
+}
+
 void StoreDraft::finish(Vote vote, const IdentityRecord& identity) {
   auto path = unfinishedOf(directory_);
   {
     auto pin = store_->pin();
-    store_->sync();
-    CheckpointFile(path).save({.appliedCount = appliedCount(pin->view()),
-                               .clean = true,
-                               .meta = pin->meta(),
-                               .vote = vote});
+    store_->checkpoint(*pin, [&] {
+      CheckpointFile(path).save({.appliedCount = appliedCount(pin->view()),
+                                 .clean = true,
+                                 .meta = pin->meta(),
+                                 .vote = vote});
+    });
   }
   store_.reset();
   saveIdentityRecord(path, identity);
@@ -92,8 +107,12 @@ void StoreDraft::finish(Vote vote, const IdentityRecord& identity) {
   rename(path, finishedOf(directory_), directory_);
 }
 
-void adoptCopy(const std::string& directory) {
+void discardCopy(const std::string& directory) {
   remove(unfinishedOf(directory));
+}
+
+void adoptCopy(const std::string& directory) {
+  discardCopy(directory);
   auto finished = finishedOf(directory);
   if (!std::filesystem::exists(finished)) return;
   remove(directory + "/mdt");

@@ -20,6 +20,7 @@ class StoreDraft {
  public:
   StoreDraft(std::string directory, LmdbOptions options);
   Store& store() { return *store_; }
+  std::string path() const;  // of its directory
   // Makes it durable and ready for adoptCopy().
   void finish(Vote vote, const IdentityRecord& identity);
 
@@ -27,6 +28,10 @@ class StoreDraft {
   const std::string directory_;
   std::unique_ptr<LmdbStore> store_;
 };
+
+// Returns the bytes that it has put into `store`. `leaderTerm`: see Replica.copyStore.
+kj::Promise<uint64_t> fetchStore(const Network& network, ReplicaConnection& connection,
+                                 uint64_t leaderTerm, Store& store);
 
 // `directory`: the target's own, in which `mdt` is the store. It is not touched, and must not be in
 // use. `options`: of the store. `vote`: this replica's, which must not forget it. Rejects when the
@@ -38,5 +43,6 @@ kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& ident
 // Puts a complete copy in the place of the store, and removes an incomplete one. To be called
 // before the store is opened. Throws kj::Exception when the disk refuses.
 void adoptCopy(const std::string& directory);
+void discardCopy(const std::string& directory);  // only an incomplete one
 
 }  // namespace trainfs::mds

@@ -68,6 +68,14 @@ uint64_t Endpoint::leadingTerm() const {
   return core != nullptr && replica.isServing() ? replica.term() : 0;
 }
 
+ReplicaCondition Endpoint::condition() const {
+  auto condition = replica.condition();
+  const Space space = options.space();
+  condition.availableBytes = space.availableBytes;
+  if (space.totalBytes != 0) condition.storeBytes = replica.storeBytes();
+  return condition;
+}
+
 std::string Endpoint::wrongFsname(std::string_view given) const {
   if (given == fsname) return {};
   return fmt::format("this server serves file system \"{}\", not \"{}\"", fsname,

@@ -34,6 +34,7 @@ struct Endpoint {
   kj::Exception refusal() const;
   // In which this replica leads; 0: it does not.
   uint64_t leadingTerm() const;
+  ReplicaCondition condition() const;
   // What to tell who means the file system `given`; empty: it is this one.
   std::string wrongFsname(std::string_view given) const;
   // Addresses of all replicas, the leader's first. None where there is one: who asks has reached

@@ -100,6 +100,9 @@ class MdsRpc final : public rpc::Mds::Server {
     results.setMdtIndex(endpoint_->mdtIndex);
     greetedIn_ = endpoint_->leadingTerm();
     results.setTerm(*greetedIn_);
+    results.setElected(endpoint_->replica.isLeader());
+    if (context.getParams().getWithCondition())
+      encodeReplicaCondition(endpoint_->condition(), results.initCondition());
     results.setPolicy(bytes(policyFor(keyring(), peer_, context.getParams().getPolicyVersion())));
     auto servers = endpoint_->servers();
     auto out = results.initServers(servers.size());

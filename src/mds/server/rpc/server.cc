@@ -35,29 +35,6 @@ constexpr kj::Duration kLogAcceptFailureEvery = 10 * kj::SECONDS;
 // A full server closes a connection that has had no session or lease for this long, to make room.
 constexpr kj::Duration kNewcomerGrace = 2 * kj::SECONDS;
 
-// IPv4 addresses as such, also on a socket that does both.
-Peer peerOf(kj::AsyncIoStream& stream) {
-  sockaddr_storage address{};
-  kj::uint length = sizeof address;
-  stream.getpeername(reinterpret_cast<sockaddr*>(&address), &length);
-  char name[INET6_ADDRSTRLEN] = "";
-  uint16_t port = 0;
-  if (address.ss_family == AF_INET) {
-    auto& v4 = reinterpret_cast<sockaddr_in&>(address);
-    inet_ntop(AF_INET, &v4.sin_addr, name, sizeof name);
-    port = ntohs(v4.sin_port);
-  } else if (address.ss_family == AF_INET6) {
-    port = ntohs(reinterpret_cast<sockaddr_in6&>(address).sin6_port);
-    auto& v6 = reinterpret_cast<sockaddr_in6&>(address).sin6_addr;
-    bool mapped = IN6_IS_ADDR_V4MAPPED(&v6);
-    if (mapped)
-      inet_ntop(AF_INET, v6.s6_addr + 12, name, sizeof name);
-    else
-      inet_ntop(AF_INET6, &v6, name, sizeof name);
-  }
-  return {name, port};
-}
-
 // Every Cap'n Proto peer shows the reason of an Abort message as the error of its calls.
 std::string abortMessage(capnp::rpc::Exception::Type type, const std::string& reason) {
   capnp::MallocMessageBuilder message(64);
@@ -72,13 +49,6 @@ std::string abortMessage(capnp::rpc::Exception::Type type, const std::string& re
 void sendRefusal(kj::AsyncIoStream& stream, const std::string& reason) {
   const auto message = abortMessage(capnp::rpc::Exception::Type::OVERLOADED, reason);
   auto written = stream.write(message.data(), message.size());
-}
-
-std::string keyNeededMessage() {
-  return abortMessage(capnp::rpc::Exception::Type::FAILED,
-                      fmt::format("{}the file system requires a key; install one in "
-                                  "/etc/trainfs, or name it with --key or -o key=; see tfs-key(1)",
-                                  auth::kAccessDenied));
 }
 
 Descriptor openSpareDescriptor() {
@@ -106,6 +76,36 @@ void evictEarlierGenerations(Core& core, uint64_t generation) {
 }
 
 }  // namespace
+
+// IPv4 addresses as such, also on a socket that does both.
+Peer peerOf(kj::AsyncIoStream& stream) {
+  sockaddr_storage address{};
+  kj::uint length = sizeof address;
+  stream.getpeername(reinterpret_cast<sockaddr*>(&address), &length);
+  char name[INET6_ADDRSTRLEN] = "";
+  uint16_t port = 0;
+  if (address.ss_family == AF_INET) {
+    auto& v4 = reinterpret_cast<sockaddr_in&>(address);
+    inet_ntop(AF_INET, &v4.sin_addr, name, sizeof name);
+    port = ntohs(v4.sin_port);
+  } else if (address.ss_family == AF_INET6) {
+    port = ntohs(reinterpret_cast<sockaddr_in6&>(address).sin6_port);
+    auto& v6 = reinterpret_cast<sockaddr_in6&>(address).sin6_addr;
+    bool mapped = IN6_IS_ADDR_V4MAPPED(&v6);
+    if (mapped)
+      inet_ntop(AF_INET, v6.s6_addr + 12, name, sizeof name);
+    else
+      inet_ntop(AF_INET6, &v6, name, sizeof name);
+  }
+  return {name, port};
+}
+
+std::string keyNeededMessage() {
+  return abortMessage(capnp::rpc::Exception::Type::FAILED,
+                      fmt::format("{}the file system requires a key; install one in "
+                                  "/etc/trainfs, or name it with --key or -o key=; see tfs-key(1)",
+                                  auth::kAccessDenied));
+}
 
 struct Server::Connection {
   Connection(kj::Own<kj::AsyncIoStream> given, const Peer& peer, Server& server,
@@ -161,11 +161,13 @@ Server::Server(const Parts& parts, ServerOptions options)
       enforcing_(nullptr),
       tasks_(*this) {
   if (options.keyring)
-    enforcing_ = enforcePolicyForever().eagerlyEvaluate([](kj::Exception&& e) {
+    enforcing_ = enforcePolicyForever().eagerlyEvaluate([this](kj::Exception&& e) {
+      if (endpoint_->replica.isDamaged()) return;
       spdlog::critical("cannot enforce the authentication policy, stopping: {}", words(e));
       std::abort();
     });
-  following_ = followRole().eagerlyEvaluate([](kj::Exception&& e) {
+  following_ = followRole().eagerlyEvaluate([this](kj::Exception&& e) {
+    if (endpoint_->replica.isDamaged()) return;
     spdlog::critical("cannot track the Raft role of this server, stopping: {}", words(e));
     std::abort();
   });

@@ -71,4 +71,8 @@ class Server final : private kj::TaskSet::ErrorHandler {
   kj::TaskSet tasks_;
 };
 
+Peer peerOf(kj::AsyncIoStream& stream);
+// The bytes that refuse a connection without a key.
+std::string keyNeededMessage();
+
 }  // namespace trainfs::mds

@@ -1,6 +1,7 @@
 #include "mds/state/store/buffered_store.h"
 
 #include <kj/debug.h>
+#include <xxhash.h>
 
 #include <algorithm>
 #include <utility>
@@ -64,10 +65,12 @@ class BufferedStore::Transaction final : public Txn {
   void put(std::string_view key, std::string_view value) override {
     store_.changes_.record(key);
     store_.buffer_->set(key, value, version_);
+    digest_ += XXH3_64bits(key.data(), key.size()) * (XXH3_64bits(value.data(), value.size()) | 1);
   }
   void erase(std::string_view key) override {
     store_.changes_.record(key);
     store_.buffer_->set(key, std::nullopt, version_);
+    digest_ += XXH3_64bits(key.data(), key.size());
   }
   void commit() override {
     view_.reset();
@@ -75,6 +78,7 @@ class BufferedStore::Transaction final : public Txn {
     std::lock_guard lock(store_.mutex_);
     store_.committed_ = version_;
     store_.changes_.commit();
+    store_.changesDigest_ += digest_;
   }
 
  private:
@@ -82,6 +86,7 @@ class BufferedStore::Transaction final : public Txn {
   std::unique_lock<std::mutex> writing_;  // until it is committed
   const WriteBuffer::Version version_;
   std::optional<Snapshot> view_;
+  uint64_t digest_ = 0;
 };
 
 std::unique_ptr<View> BufferedStore::snapshot() {
@@ -95,6 +100,11 @@ std::unique_ptr<View> BufferedStore::snapshotInMemory() {
   auto below = below_.snapshotInMemory();
   if (committed_ == 0) return below;
   return std::make_unique<Snapshot>(std::move(below), *this, committed_);
+}
+
+std::unique_ptr<View> BufferedStore::snapshotForScrub() {
+  std::lock_guard lock(mutex_);
+  return std::make_unique<Snapshot>(below_.snapshotForScrub(), *this, committed_);
 }
 
 // A writeDown() that is in progress may save nothing for it, but writes only keys that the buffer

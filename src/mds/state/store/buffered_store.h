@@ -4,6 +4,7 @@
 // whole transactions, in order, later. docs/formats/mdt.md.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <vector>
@@ -28,6 +29,9 @@ class BufferedStore final : public Store {
 
   std::unique_ptr<View> snapshot() override;
   std::unique_ptr<View> snapshotInMemory() override;
+  std::unique_ptr<View> snapshotForScrub() override;
+  StoreDamage& damage() override { return below_.damage(); }
+  uint64_t changesDigest() const override { return changesDigest_; }
   const RecentChanges* recentChanges() const override { return &changes_; }
   // It holds no snapshot of the store below, and must not outlive this store.
   std::unique_ptr<LongSnapshot> longSnapshot() override;
@@ -53,6 +57,7 @@ class BufferedStore final : public Store {
   const uint64_t roomBytes_;
   const SavedValuesOptions saving_;
   RecentChanges changes_;
+  std::atomic<uint64_t> changesDigest_ = 0;
   std::mutex writing_;  // held by a transaction, and while the buffer is written down
   std::mutex mutex_;    // over what follows; who changes it has both
   std::shared_ptr<WriteBuffer> buffer_ = std::make_shared<WriteBuffer>();

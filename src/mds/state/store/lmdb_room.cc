@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 
 #include "base/file_extents.h"
 
@@ -30,7 +29,7 @@ uint64_t LmdbRoom::usedBytes() const {
   return (infoOf(env_).me_last_pgno + 1) * pageBytes_;
 }
 
-Room LmdbRoom::make(uint64_t pinned) {
+Room LmdbRoom::make(const std::function<uint64_t()>& reusablePages) {
   uint64_t used = usedBytes();
   auto ahead = [&] { return allocatedEnd_ > used ? allocatedEnd_ - used : 0; };
   auto now = std::chrono::steady_clock::now();
@@ -39,7 +38,7 @@ Room LmdbRoom::make(uint64_t pinned) {
     allocatedEnd_ = std::max(allocatedEnd_, allocate(used));
     if (isShort()) askAgain_ = now + kPause;
   }
-  uint64_t room = ahead() + (isShort() ? freeBytes(pinned) : 0);
+  uint64_t room = ahead() + (isShort() ? reusablePages() * pageBytes_ : 0);
   isScarce_ = room <= (isScarce_ ? reserveBytes_ / 4 * 3 : reserveBytes_ / 2);
   spareBytes_ = isScarce_ ? 0 : room - reserveBytes_ / 2;
   return !isScarce_                          ? Room::kPlenty
@@ -66,29 +65,6 @@ uint64_t LmdbRoom::allocate(uint64_t from) {
     if (error != ENOSPC && error != EDQUOT && error != EINTR) return from;
   }
   return from;
-}
-
-// Of pages within the file that a transaction may use again. The free list is a table of LMDB's
-// own: transaction -> number of pages, pages.
-uint64_t LmdbRoom::freeBytes(uint64_t pinned) const {
-  constexpr MDB_dbi kFreeList = 0;
-  MDB_txn* txn = nullptr;
-  if (mdb_txn_begin(env_, nullptr, MDB_RDONLY, &txn) != 0) return 0;
-  MDB_cursor* cursor = nullptr;
-  uint64_t pages = 0;
-  if (mdb_cursor_open(txn, kFreeList, &cursor) == 0) {
-    MDB_val key, value;
-    while (mdb_cursor_get(cursor, &key, &value, MDB_NEXT) == 0) {
-      size_t freedBy = 0, count = 0;
-      if (key.mv_size == sizeof freedBy) std::memcpy(&freedBy, key.mv_data, sizeof freedBy);
-      if (freedBy >= pinned) break;
-      if (value.mv_size >= sizeof count) std::memcpy(&count, value.mv_data, sizeof count);
-      pages += count;
-    }
-    mdb_cursor_close(cursor);
-  }
-  mdb_txn_abort(txn);
-  return pages * pageBytes_;
 }
 
 }  // namespace trainfs::mds

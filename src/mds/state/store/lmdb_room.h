@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 
 #include "mds/state/store/store.h"
 
@@ -17,14 +18,13 @@ class LmdbRoom {
   LmdbRoom(MDB_env* env, uint64_t pageBytes, uint64_t reserveBytes)
       : env_(env), pageBytes_(pageBytes), reserveBytes_(reserveBytes) {}
 
-  // Pages that transactions before `pinned` have freed can be used again, later ones cannot.
-  Room make(uint64_t pinned);
+  // `reusablePages` counts those within the file that a transaction may use again.
+  Room make(const std::function<uint64_t()>& reusablePages);
   uint64_t spareBytes() const { return spareBytes_; }  // see Store
   uint64_t usedBytes() const;
 
  private:
   uint64_t allocate(uint64_t from);
-  uint64_t freeBytes(uint64_t pinned) const;
 
   MDB_env* env_;
   const uint64_t pageBytes_, reserveBytes_;

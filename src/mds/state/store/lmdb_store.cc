@@ -5,23 +5,29 @@
 #include <lmdb.h>
 #include <sys/file.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include <cstring>
 #include <mutex>
 #include <set>
-#include <thread>
-#include <vector>
 
 #include "base/map_size.h"
 #include "mds/base/durable_files.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
-#include "mds/state/store/lmdb_memory.h"
+#include "mds/state/store/checked_pages.h"
 #include "mds/state/store/lmdb_room.h"
+#include "mds/state/store/written_pages.h"
 #include "process/lmdb_file.h"
 #include "process/lmdb_pages.h"
 
 namespace trainfs::mds {
+
+// A commit whose pages have their checksums. All its snapshots share one read transaction.
+struct LmdbCommit {
+  std::unique_ptr<MDB_txn, void (*)(MDB_txn*)> reader{nullptr, mdb_txn_abort};
+  LmdbMeta meta{};
+};
 
 struct LmdbStore::Environment {
   std::string directory;
@@ -30,16 +36,30 @@ struct LmdbStore::Environment {
   MDB_env* env = nullptr;
   MDB_dbi dbi = 0;
   size_t pageBytes = 0;
-  std::mutex commitMutex;     // held while a commit may write a meta page; also over pinned
-  std::set<uint64_t> pinned;  // transactions
+  LmdbOptions options;
   std::unique_ptr<LmdbRoom> room;
-  std::unique_ptr<LmdbMemory> memory;  // null: the store was opened before it was formatted
-  size_t idleMax = 0;
-  std::mutex idleMutex;
-  std::vector<MDB_txn*> idle;  // reset read transactions; by idleMutex
+  StoreDamage damage;
+  PageSums sums;
+  std::unique_ptr<CheckedPages> pages;
+  std::unique_ptr<WrittenPages> written;
+  std::mutex mutex;           // over what follows
+  std::set<uint64_t> pinned;  // transactions
+  std::shared_ptr<const LmdbCommit> newest;
+
+  std::shared_ptr<const LmdbCommit> lastCommit() {
+    std::lock_guard lock(mutex);
+    return newest;
+  }
+  auto reportingDamage(const auto& read) {
+    try {
+      return read();
+    } catch (const CorruptPage& page) {
+      damage.fail(dataPath + ": " + page.what());
+    }
+  }
 
   ~Environment() {
-    for (auto* txn : idle) mdb_txn_abort(txn);
+    newest = nullptr;
     if (env != nullptr) mdb_env_close(env);
     if (lockFd >= 0) close(lockFd);
   }
@@ -49,10 +69,10 @@ namespace {
 
 using Environment = LmdbStore::Environment;
 
-// Full or out of readers is a state that passes; everything else means that the store is done for.
+// Full is a state that passes; everything else means that the store is done for.
 void check(int code, const Environment& environment, const char* what) {
   if (code == 0) return;
-  if (code == MDB_MAP_FULL || code == MDB_READERS_FULL || code == ENOSPC || code == EDQUOT)
+  if (code == MDB_MAP_FULL || code == ENOSPC || code == EDQUOT)
     kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the metadata store is full", what,
                                          environment.directory, mdb_strerror(code)));
   throw StoreBroken(KJ_EXCEPTION(FAILED, "the metadata store failed", what, environment.directory,
@@ -67,93 +87,25 @@ std::string_view toView(const MDB_val& value) {
   return {static_cast<const char*>(value.mv_data), value.mv_size};
 }
 
-// The reading side of an LMDB transaction. The derived class begins and ends `txn_`.
-template <typename Interface>
-class LmdbView : public Interface {
+class Snapshot final : public View {
  public:
-  explicit LmdbView(Environment& environment) : environment_(environment) {}
+  Snapshot(Environment& environment, PageAccess access)
+      : environment_(environment), commit_(environment.lastCommit()),
+        tree_(environment.pages->tree(commit_->meta, LmdbTable::kRecords, access)) {}
 
-  std::optional<std::string_view> get(std::string_view key) const final {
-    auto keyVal = toVal(key);
-    MDB_val value;
-    int code = mdb_get(txn_, environment_.dbi, &keyVal, &value);
-    if (code == MDB_NOTFOUND) return std::nullopt;
-    check(code, environment_, "get");
-    return toView(value);
-  }
-
-  void scan(std::string_view from, std::string_view prefix, const View::Visit& visit) const final {
-    MDB_cursor* cursor = nullptr;
-    check(mdb_cursor_open(txn_, environment_.dbi, &cursor), environment_, "open a cursor");
-    KJ_DEFER(mdb_cursor_close(cursor));
-    auto key = toVal(from);
-    MDB_val value;
-    // LMDB knows no empty key.
-    int code = mdb_cursor_get(cursor, &key, &value, from.empty() ? MDB_FIRST : MDB_SET_RANGE);
-    while (code == 0 && toView(key).starts_with(prefix) && visit(toView(key), toView(value)))
-      code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
-    if (code != MDB_NOTFOUND) check(code, environment_, "scan");
-  }
-
- protected:
-  Environment& environment_;
-  MDB_txn* txn_ = nullptr;
-};
-
-MDB_txn* beginRead(Environment& environment) {
-  {
-    std::lock_guard lock(environment.idleMutex);
-    if (!environment.idle.empty()) {
-      auto* txn = environment.idle.back();
-      environment.idle.pop_back();
-      int code = mdb_txn_renew(txn);
-      if (code != 0) mdb_txn_abort(txn);
-      check(code, environment, "take a snapshot");
-      return txn;
-    }
-  }
-  MDB_txn* txn = nullptr;
-  check(mdb_txn_begin(environment.env, nullptr, MDB_RDONLY, &txn), environment, "take a snapshot");
-  return txn;
-}
-
-// Kept for reuse: a renewed read transaction needs no search for a free reader slot.
-void endRead(Environment& environment, MDB_txn* txn) {
-  mdb_txn_reset(txn);
-  std::lock_guard lock(environment.idleMutex);
-  if (environment.idle.size() < environment.idleMax)
-    environment.idle.push_back(txn);
-  else
-    mdb_txn_abort(txn);
-}
-
-class Snapshot final : public LmdbView<View> {
- public:
-  explicit Snapshot(Environment& environment) : LmdbView(environment) {
-    txn_ = beginRead(environment);
-  }
-  ~Snapshot() override { endRead(environment_, txn_); }
-};
-
-class SnapshotInMemory final : public View {
- public:
-  explicit SnapshotInMemory(Environment& environment)
-      : environment_(environment), txn_(beginRead(environment)),
-        tree_(environment.memory->treeOf(txn_)) {}
-  ~SnapshotInMemory() override { endRead(environment_, txn_); }
-
-  bool hasTree() const { return tree_.has_value(); }
   std::optional<std::string_view> get(std::string_view key) const override {
-    return tree_->get(key);
+    return environment_.reportingDamage([&] { return tree_.get(key); });
   }
   void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
-    tree_->scan(from, prefix, visit);
+    environment_.reportingDamage([&] { tree_.scan(from, prefix, visit); });
   }
+  const LmdbMeta& meta() const { return commit_->meta; }
+  const LmdbTree& tree() const { return tree_; }
 
  private:
   Environment& environment_;
-  MDB_txn* const txn_;
-  const std::optional<LmdbTree> tree_;
+  const std::shared_ptr<const LmdbCommit> commit_;
+  const LmdbTree tree_;
 };
 
 // LMDB keeps two meta pages, the first two of its file, and the transaction of number n writes page
@@ -179,62 +131,127 @@ bool sound(std::string_view meta) {
 uint64_t pageBytes(std::string_view meta) {
   return field<uint32_t>(meta, 24);
 }
-uint64_t transaction(std::string_view meta) {
-  return field<uint64_t>(meta, 128);
+CommitId idOf(std::string_view meta) {
+  return {field<uint64_t>(meta, 128), XXH3_64bits(meta.data(), meta.size())};
+}
+std::string_view bytesOf(const LmdbMeta& page) {
+  return {reinterpret_cast<const char*>(&page) + kOffsetInPage, kBytes};
+}
+LmdbMeta read(const Environment& environment, uint64_t transaction) {
+  int fd = -1;
+  check(mdb_env_get_fd(environment.env, &fd), environment, "read a meta page");
+  LmdbMeta page{};
+  readAt(fd, transaction % 2 * environment.pageBytes, sizeof page, environment.dataPath)
+      .copy(reinterpret_cast<char*>(&page), sizeof page);
+  if (!sound(bytesOf(page)) || page.transaction != transaction)
+    throw CorruptPage(transaction % 2, "is not the expected meta page");
+  return page;
 }
 }  // namespace meta
 
-class LmdbPin final : public Pin, private LmdbView<View> {
+// The writer's, between transactions.
+std::shared_ptr<const LmdbCommit> readNewestCommit(const Environment& environment) {
+  auto commit = std::make_shared<LmdbCommit>();
+  MDB_txn* txn = nullptr;
+  check(mdb_txn_begin(environment.env, nullptr, MDB_RDONLY, &txn), environment, "take a snapshot");
+  commit->reader.reset(txn);
+  commit->meta = meta::read(environment, mdb_txn_id(txn));
+  return commit;
+}
+
+class LmdbPin final : public Pin {
  public:
-  explicit LmdbPin(Environment& environment) : LmdbView(environment) {
-    std::lock_guard lock(environment_.commitMutex);
-    check(mdb_txn_begin(environment_.env, nullptr, MDB_RDONLY, &txn_), environment_, "pin");
-    KJ_ON_SCOPE_FAILURE(mdb_txn_abort(txn_));
-    auto number = mdb_txn_id(txn_);
-    int fd = -1;
-    check(mdb_env_get_fd(environment_.env, &fd), environment_, "pin");
-    meta_ = readAt(fd, number % 2 * environment_.pageBytes + meta::kOffsetInPage, meta::kBytes,
-                   environment_.dataPath);
-    KJ_REQUIRE(meta::sound(meta_) && meta::transaction(meta_) == number,
-               "this LMDB version has an unsupported meta page layout", environment_.dataPath,
-               mdb_version(nullptr, nullptr, nullptr));
-    environment_.pinned.insert(number);
+  explicit LmdbPin(Environment& environment)
+      : environment_(environment), view_(environment, PageAccess::kFromDisk),
+        meta_(meta::bytesOf(view_.meta())) {
+    std::lock_guard lock(environment_.mutex);
+    environment_.pinned.insert(view_.meta().transaction);
   }
   ~LmdbPin() override {
-    std::lock_guard lock(environment_.commitMutex);
-    environment_.pinned.erase(mdb_txn_id(txn_));
-    mdb_txn_abort(txn_);
+    std::lock_guard lock(environment_.mutex);
+    environment_.pinned.erase(view_.meta().transaction);
   }
-  const View& view() const override { return *this; }
+  const View& view() const override { return view_; }
   const std::string& meta() const override { return meta_; }
 
  private:
-  std::string meta_;
+  Environment& environment_;
+  const Snapshot view_;
+  const std::string meta_;
 };
 
-class WriteTxn final : public LmdbView<Txn> {
+// LMDB follows whatever a page says. So each call first verifies its pages in the last commit.
+class WriteTxn final : public Txn {
  public:
-  explicit WriteTxn(Environment& environment) : LmdbView(environment) {
+  explicit WriteTxn(Environment& environment)
+      : environment_(environment), base_(std::in_place, environment, PageAccess::kFromDisk) {
     check(mdb_txn_begin(environment.env, nullptr, 0, &txn_), environment, "begin a transaction");
+    KJ_ON_SCOPE_FAILURE(mdb_txn_abort(txn_));
+    environment.reportingDamage([&] {
+      const uint64_t last = mdb_txn_id(txn_) - 1;
+      if (meta::bytesOf(meta::read(environment, last)) != meta::bytesOf(base_->meta()))
+        throw CorruptPage(last % 2, "is not the expected meta page");
+      environment.written->prepare(base_->meta());
+    });
   }
   ~WriteTxn() override {
     if (txn_ != nullptr) mdb_txn_abort(txn_);
   }
 
+  std::optional<std::string_view> get(std::string_view key) const override {
+    base_->get(key);
+    auto keyVal = toVal(key);
+    MDB_val value;
+    int code = mdb_get(txn_, environment_.dbi, &keyVal, &value);
+    if (code == MDB_NOTFOUND) return std::nullopt;
+    check(code, environment_, "get");
+    return toView(value);
+  }
+  // It verifies nothing. Only tools that fill a store call it; the MDS scans snapshots.
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    MDB_cursor* cursor = nullptr;
+    check(mdb_cursor_open(txn_, environment_.dbi, &cursor), environment_, "open a cursor");
+    KJ_DEFER(mdb_cursor_close(cursor));
+    auto key = toVal(from);
+    MDB_val value;
+    // LMDB knows no empty key.
+    int code = mdb_cursor_get(cursor, &key, &value, from.empty() ? MDB_FIRST : MDB_SET_RANGE);
+    while (code == 0 && toView(key).starts_with(prefix) && visit(toView(key), toView(value)))
+      code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
+    if (code != MDB_NOTFOUND) check(code, environment_, "scan");
+  }
+
   void put(std::string_view key, std::string_view value) override {
+    environment_.reportingDamage([&] { base_->tree().touchForChange(key, false, shrinkage_); });
     auto keyVal = toVal(key), valueVal = toVal(value);
     check(mdb_put(txn_, environment_.dbi, &keyVal, &valueVal, 0), environment_, "put");
   }
   void erase(std::string_view key) override {
+    environment_.reportingDamage([&] { base_->tree().touchForChange(key, true, shrinkage_); });
     auto keyVal = toVal(key);
     int code = mdb_del(txn_, environment_.dbi, &keyVal, nullptr);
     if (code != MDB_NOTFOUND) check(code, environment_, "erase");
   }
   void commit() override {
-    std::lock_guard lock(environment_.commitMutex);
+    const uint64_t before = base_->meta().transaction;
+    base_.reset();
     auto* txn = std::exchange(txn_, nullptr);  // gone, whatever comes out of it
     check(commitLmdb(txn), environment_, "commit");
+    environment_.reportingDamage([&] {
+      auto commit = readNewestCommit(environment_);
+      if (commit->meta.transaction == before) return;  // nothing has changed
+      environment_.pages->findMap(commit->reader.get(), commit->meta);
+      environment_.written->recordCommit(commit->reader.get(), commit->meta);
+      std::lock_guard lock(environment_.mutex);
+      environment_.newest.swap(commit);
+    });
   }
+
+ private:
+  Environment& environment_;
+  std::optional<Snapshot> base_;  // until the commit
+  MDB_txn* txn_ = nullptr;
+  LmdbTree::Shrinkage shrinkage_;
 };
 
 // LMDB must never be open twice: its own locks would not notice within one process, and two servers
@@ -265,14 +282,16 @@ void requireWhole(const Environment& environment) {
   KJ_SYSCALL(fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC), path);
   KJ_DEFER(close(fd));
   auto first = readAt(fd, meta::kOffsetInPage, meta::kBytes, path);
-  KJ_REQUIRE(meta::sound(first),
-             "the metadata store is corrupt: its first page is not an LMDB meta page", path);
+  REQUIRE_INTACT(meta::sound(first),
+                 "the metadata store is corrupt: its first page is not an LMDB meta page", path);
   auto bytes = meta::pageBytes(first);
   auto second = readAt(fd, bytes + meta::kOffsetInPage, meta::kBytes, path);
-  KJ_REQUIRE(meta::sound(second),
-             "the metadata store is corrupt: its second page is not an LMDB meta page", path);
-  if (auto wrong = checkLmdbFile(environment.directory); !wrong.empty())
-    KJ_FAIL_REQUIRE("the metadata store cannot be opened", wrong);
+  REQUIRE_INTACT(meta::sound(second),
+                 "the metadata store is corrupt: its second page is not an LMDB meta page", path);
+  const auto wrong = checkLmdbFile(environment.directory);
+  REQUIRE_INTACT(!wrong.starts_with(path + ": truncated"), "the metadata store cannot be opened",
+                 wrong);
+  KJ_REQUIRE(wrong.empty(), "the metadata store cannot be opened", wrong);
 }
 
 void openEnvironment(Environment& environment, const LmdbOptions& options) {
@@ -288,6 +307,8 @@ void openEnvironment(Environment& environment, const LmdbOptions& options) {
   if (auto wrong = code == ENOMEM ? checkAddressSpace(directory, options.mapBytes) : "";
       !wrong.empty())
     KJ_FAIL_REQUIRE("the metadata store cannot be opened", directory, wrong);
+  REQUIRE_INTACT(code != MDB_INVALID, "the metadata store is corrupt", directory,
+                 mdb_strerror(code));
   KJ_REQUIRE(code == 0, "the metadata store cannot be opened", directory, mdb_strerror(code));
   int stale = 0;
   check(mdb_reader_check(environment.env, &stale), environment, "clear stale readers");
@@ -304,50 +325,68 @@ void openEnvironment(Environment& environment, const LmdbOptions& options) {
       std::make_unique<LmdbRoom>(environment.env, stat.ms_psize, options.reserveBytes);
 }
 
+void openChecksums(Environment& environment, const LmdbOptions& options) {
+  environment.newest = readNewestCommit(environment);
+  const LmdbCommit& commit = *environment.newest;
+  if (options.usesChecksums)
+    environment.sums.open(environment.directory, meta::idOf(meta::bytesOf(commit.meta)),
+                          !options.meta.empty());
+  environment.pages = std::make_unique<CheckedPages>(environment.pageBytes, environment.sums);
+  environment.written = std::make_unique<WrittenPages>(*environment.pages);
+  environment.pages->findMap(commit.reader.get(), commit.meta);
+}
+
 }  // namespace
 
 std::unique_ptr<LmdbStore> LmdbStore::open(const std::string& directory, const Options& options) {
   if (auto wrong = checkLmdbLibrary(); !wrong.empty())
     KJ_FAIL_REQUIRE("cannot open the metadata store", wrong);
   bool there = access((directory + "/data.mdb").c_str(), F_OK) == 0;
+  REQUIRE_INTACT(there || options.meta.empty(), "the metadata store is missing",
+                 directory + "/data.mdb");
   KJ_REQUIRE(there || options.create, "no metadata store found; create one with mkfs.trainfs",
              directory);
   auto environment = std::make_unique<Environment>();
   environment->directory = directory;
   environment->dataPath = directory + "/data.mdb";
-  environment->idleMax = options.idleSnapshotsMax;
+  environment->options = options;
   lockDirectory(*environment);
   if (!options.meta.empty()) restoreMeta(*environment, options.meta);
   if (there) requireWhole(*environment);
   if (auto wrong = there && options.checkPages ? checkLmdbPages(directory) : ""; !wrong.empty())
     KJ_FAIL_REQUIRE("the metadata store is corrupt", wrong);
   openEnvironment(*environment, options);
+  environment->reportingDamage([&] { openChecksums(*environment, options); });
   if (!there) syncDirectory(directory);
   std::unique_ptr<LmdbStore> store(new LmdbStore(std::move(environment)));
   auto view = store->snapshot();
   if (!options.create || view->get(kFormatVersionKey)) requireFormat(*view, directory);
-  if (const auto version = view->get(kFormatVersionKey)) {
-    auto& opened = *store->environment_;
-    opened.memory = std::make_unique<LmdbMemory>(opened.env, opened.pageBytes, version->data());
-  }
   return store;
 }
 
 LmdbStore::LmdbStore(std::unique_ptr<Environment> environment)
     : environment_(std::move(environment)) {}
-LmdbStore::~LmdbStore() = default;
+
+// With synced commits nobody makes a checkpoint, and the next open finds the last commit.
+LmdbStore::~LmdbStore() {
+  if (environment_->options.syncedCommits)
+    environment_->sums.prepareCheckpoint(meta::idOf(pin()->meta()));
+}
 
 std::unique_ptr<View> LmdbStore::snapshot() {
-  return std::make_unique<Snapshot>(*environment_);
+  return std::make_unique<Snapshot>(*environment_, PageAccess::kFromDisk);
 }
 std::unique_ptr<View> LmdbStore::snapshotInMemory() {
-  if (!knowsMemory()) return snapshot();
-  if (!environment_->memory->hasMetaPages()) throw NotInMemory();
-  for (;; std::this_thread::yield())  // until no commit is in progress
-    if (auto view = std::make_unique<SnapshotInMemory>(*environment_); view->hasTree()) return view;
+  return std::make_unique<Snapshot>(*environment_, PageAccess::kInMemory);
+}
+std::unique_ptr<View> LmdbStore::snapshotForScrub() {
+  return std::make_unique<Snapshot>(*environment_, PageAccess::kScrub);
+}
+StoreDamage& LmdbStore::damage() {
+  return environment_->damage;
 }
 bool LmdbStore::knowsMemory() const {
-  return environment_->memory != nullptr && environment_->memory->isUsable();
+  return environment_->pages->knowsMemory();
 }
 std::unique_ptr<Txn> LmdbStore::begin() {
   return std::make_unique<WriteTxn>(*environment_);
@@ -356,10 +395,15 @@ std::unique_ptr<Txn> LmdbStore::begin() {
 Room LmdbStore::makeRoom() {
   uint64_t pinned = ~uint64_t{0};
   {
-    std::lock_guard lock(environment_->commitMutex);
+    std::lock_guard lock(environment_->mutex);
     if (!environment_->pinned.empty()) pinned = *environment_->pinned.begin();
   }
-  return environment_->room->make(pinned);
+  auto& all = *environment_;
+  const auto last = all.lastCommit();
+  all.sums.reserve(last->meta.lastPage + 2 * all.options.reserveBytes / all.pageBytes);
+  return all.reportingDamage([&] {
+    return all.room->make([&] { return all.written->countReusable(last->meta, pinned); });
+  });
 }
 uint64_t LmdbStore::spareBytes() const {
   return environment_->room->spareBytes();
@@ -367,11 +411,14 @@ uint64_t LmdbStore::spareBytes() const {
 std::unique_ptr<Pin> LmdbStore::pin() {
   return std::make_unique<LmdbPin>(*environment_);
 }
-void LmdbStore::sync() {
+void LmdbStore::checkpoint(const Pin& pin, const std::function<void()>& save) {
   check(mdb_env_sync(environment_->env, 1), *environment_, "sync");
+  environment_->sums.prepareCheckpoint(meta::idOf(pin.meta()));
+  save();
+  environment_->sums.finishCheckpoint();
 }
 uint64_t LmdbStore::fileBytes() const {
-  return environment_->room->usedBytes();
+  return (environment_->lastCommit()->meta.lastPage + 1) * environment_->pageBytes;
 }
 
 void requireFormat(const View& view, std::string_view where) {

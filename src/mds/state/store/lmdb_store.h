@@ -22,8 +22,7 @@ struct LmdbOptions {
   uint64_t mapBytes = kTiB;
   // Disk kept for the store ahead of its growth, see makeRoom().
   uint64_t reserveBytes = 64 * kMiB;
-  uint32_t snapshotsMax = 512;     // at a time; more are refused with an exception
-  uint32_t idleSnapshotsMax = 64;  // read transactions kept for reuse
+  uint32_t snapshotsMax = 512;  // commits that snapshots show at a time; one more breaks the store
   bool create =
       false;  // make it if it is not there: mkfs and tests. Otherwise it must be formatted
   bool syncedCommits = true;
@@ -31,6 +30,7 @@ struct LmdbOptions {
   std::string meta = {};
   // Every page is looked at before LMDB gets to follow one. As long as reading all of the store.
   bool checkPages = false;
+  bool usesChecksums = true;  // false: data.sums is neither read nor changed
 };
 
 // A snapshot that can be gone back to: while it lives, none of its pages is used again.
@@ -46,13 +46,14 @@ class LmdbStore final : public Store {
   using Options = LmdbOptions;
 
   // Throws kj::Exception that names the directory: not there, not formatted, of a newer format, in
-  // use, damaged.
+  // use. Throws Corruption if it is damaged.
   static std::unique_ptr<LmdbStore> open(const std::string& directory, const Options& options);
   ~LmdbStore() override;
 
-  // Throws kj::Exception of type OVERLOADED when snapshotsMax are out.
   std::unique_ptr<View> snapshot() override;
   std::unique_ptr<View> snapshotInMemory() override;
+  std::unique_ptr<View> snapshotForScrub() override;
+  StoreDamage& damage() override;
   // False: snapshotInMemory() cannot tell which pages are in memory, and may wait for the disk.
   bool knowsMemory() const;
   // put() throws kj::Exception, type OVERLOADED, when the map is full: drop the transaction, the
@@ -67,7 +68,9 @@ class LmdbStore final : public Store {
 
   // Any thread, also beside the writer.
   std::unique_ptr<Pin> pin();
-  void sync();  // everything committed so far is on disk. Throws kj::Exception: give up
+  // Makes the pinned snapshot and its checksums durable, and then calls `save`, which must make it
+  // the checkpoint. One thread at a time. Throws kj::Exception: give up.
+  void checkpoint(const Pin& pin, const std::function<void()>& save);
   uint64_t fileBytes() const;
 
   struct Environment;  // LMDB's handles; lmdb_store.cc

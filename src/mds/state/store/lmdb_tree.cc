@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstring>
+#include <vector>
 
 namespace trainfs::mds {
 namespace {
@@ -21,19 +22,7 @@ static_assert(sizeof(TreePageHeader) == 16 && sizeof(TreeNodeHeader) == 8);
 constexpr uint16_t kTreePageKindMask = 0x6f, kTreeBranch = 1, kTreeLeaf = 2;
 constexpr uint16_t kTreeValueOverflows = 1;  // the node has the number of the value's first page
 constexpr size_t kTreeDepthMax = 32;
-
-std::string_view treeSlice(std::string_view bytes, size_t offset, size_t length) {
-  if (offset > bytes.size() || length > bytes.size() - offset) throw NotInMemory();
-  return {bytes.data() + offset, length};
-}
-
-template <typename T>
-T treeField(std::string_view bytes, size_t offset) {
-  T value;
-  const auto field = treeSlice(bytes, offset, sizeof value);
-  std::memcpy(&value, field.data(), field.size());
-  return value;
-}
+constexpr size_t kTreeOverflowCountOffset = 12;  // in the first page of a large value
 
 }  // namespace
 
@@ -41,40 +30,49 @@ T treeField(std::string_view bytes, size_t offset) {
 class LmdbTree::Page {
  public:
   Page() = default;
-  Page(const LmdbTree& tree, uint64_t number) : bytes_(tree.touch(number, 1)) {
-    const auto header = treeField<TreePageHeader>(bytes_, 0);
+  Page(const LmdbTree& tree, uint64_t number) : Page(tree.touch(number, 1), number) {}
+  Page(std::string_view bytes, uint64_t number) : bytes_(bytes), number_(number) {
+    const auto header = field<TreePageHeader>(0);
     const auto kind = header.flags & kTreePageKindMask;
     if (header.number != number || (kind != kTreeBranch && kind != kTreeLeaf) ||
         header.offsetsEnd < sizeof header + sizeof(uint16_t))
-      throw NotInMemory();
+      throw CorruptPage(number);
     isLeaf_ = kind == kTreeLeaf;
     size_ = (header.offsetsEnd - sizeof header) / sizeof(uint16_t);
   }
 
   bool isLeaf() const { return isLeaf_; }
   size_t size() const { return size_; }
+  uint64_t number() const { return number_; }
+  size_t nodeBytes() const { return bytes_.size() - field<TreePageHeader>(0).nodesBegin; }
 
   std::string_view key(size_t index) const {
     const size_t at = offsetOf(index);
-    return treeSlice(bytes_, at + sizeof(TreeNodeHeader),
-                     treeField<TreeNodeHeader>(bytes_, at).keyBytes);
+    return slice(at + sizeof(TreeNodeHeader), field<TreeNodeHeader>(at).keyBytes);
   }
 
   uint64_t child(size_t index) const {
-    const auto node = treeField<TreeNodeHeader>(bytes_, offsetOf(index));
+    const auto node = field<TreeNodeHeader>(offsetOf(index));
     return uint64_t{node.low} | uint64_t{node.high} << 16 | uint64_t{node.flags} << 32;
   }
 
   std::string_view value(const LmdbTree& tree, size_t index) const {
     const size_t at = offsetOf(index);
-    const auto node = treeField<TreeNodeHeader>(bytes_, at);
+    const auto node = field<TreeNodeHeader>(at);
     const size_t length = size_t{node.low} | size_t{node.high} << 16;
     const size_t afterKey = at + sizeof node + node.keyBytes;
-    if (node.flags == 0) return treeSlice(bytes_, afterKey, length);
-    if (node.flags != kTreeValueOverflows) throw NotInMemory();
+    if (node.flags == 0) return slice(afterKey, length);
+    if (node.flags != kTreeValueOverflows) throw CorruptPage(number_);
     const size_t pages = (sizeof(TreePageHeader) + length - 1) / tree.pageBytes_ + 1;
-    return treeSlice(tree.touch(treeField<uint64_t>(bytes_, afterKey), pages),
-                     sizeof(TreePageHeader), length);
+    return tree.touch(field<uint64_t>(afterKey), pages).substr(sizeof(TreePageHeader), length);
+  }
+
+  // The first page of a large value.
+  std::optional<uint64_t> overflow(size_t index) const {
+    const size_t at = offsetOf(index);
+    const auto node = field<TreeNodeHeader>(at);
+    if (node.flags != kTreeValueOverflows) return std::nullopt;
+    return field<uint64_t>(at + sizeof node + node.keyBytes);
   }
 
   // In a leaf, the first key that is not less than `wanted`, or size(). In a branch, the child that
@@ -94,12 +92,26 @@ class LmdbTree::Page {
   }
 
  private:
+  std::string_view slice(size_t offset, size_t length) const {
+    if (offset > bytes_.size() || length > bytes_.size() - offset) throw CorruptPage(number_);
+    return {bytes_.data() + offset, length};
+  }
+
+  template <typename T>
+  T field(size_t offset) const {
+    T value;
+    const auto bytes = slice(offset, sizeof value);
+    std::memcpy(&value, bytes.data(), bytes.size());
+    return value;
+  }
+
   size_t offsetOf(size_t index) const {
-    return treeField<uint16_t>(bytes_, sizeof(TreePageHeader) + index * sizeof(uint16_t));
+    return field<uint16_t>(sizeof(TreePageHeader) + index * sizeof(uint16_t));
   }
 
   std::string_view bytes_;
-  size_t size_ = 0;
+  uint64_t number_ = 0;
+  uint32_t size_ = 0;
   bool isLeaf_ = false;
 };
 
@@ -119,6 +131,15 @@ class LmdbTree::Cursor {
   std::string_view key() const { return last().page.key(last().index); }
   std::string_view value() const { return last().page.value(tree_, last().index); }
   void advance() { ++last().index; }
+  const Page& leaf() const { return last().page; }
+
+  void touchNeighbours() const {
+    for (size_t level = 0; level + 1 < depth_; ++level) {
+      const auto& [page, index] = path_[level];
+      if (index > 0) tree_.touch(page.child(index - 1), 1);
+      if (index + 1 < page.size()) tree_.touch(page.child(index + 1), 1);
+    }
+  }
 
   // False at the end of the tree.
   bool enterNextLeaf() {
@@ -139,7 +160,7 @@ class LmdbTree::Cursor {
   Level& last() { return path_[depth_ - 1]; }
   const Level& last() const { return path_[depth_ - 1]; }
   void push(uint64_t number) {
-    if (depth_ == path_.size() || pagesLeft_ == 0) throw NotInMemory();
+    if (depth_ == path_.size() || pagesLeft_ == 0) throw CorruptPage(number);
     --pagesLeft_;
     path_[depth_] = {.page = Page(tree_, number)};
     ++depth_;
@@ -153,7 +174,7 @@ class LmdbTree::Cursor {
 
 std::string_view LmdbTree::touch(uint64_t first, uint64_t count) const {
   const uint64_t pages = file_.size() / pageBytes_;
-  if (first >= pages || count > pages - first) throw NotInMemory();
+  if (first >= pages || count > pages - first) throw CorruptPage(first, "is missing");
   for (uint64_t page = first; page < first + count; ++page)
     if (!mayTouch_(page)) throw NotInMemory();
   return file_.substr(first * pageBytes_, count * pageBytes_);
@@ -171,6 +192,55 @@ void LmdbTree::scan(std::string_view from, std::string_view prefix, const Visit&
   for (Cursor cursor(*this, from); !cursor.isPastLeaf() || cursor.enterNextLeaf(); cursor.advance())
     if (const auto key = cursor.key(); !key.starts_with(prefix) || !visit(key, cursor.value()))
       return;
+}
+
+// LMDB rebalances a leaf that is less than a quarter full.
+void LmdbTree::touchForChange(std::string_view key, bool erases, Shrinkage& shrinkage) const {
+  if (root_ == kNoRoot) return;
+  const Cursor cursor(*this, key);
+  if (cursor.isPastLeaf() || cursor.key() != key) return;
+  if (shrinkage.leaf != cursor.leaf().number()) shrinkage = {.leaf = cursor.leaf().number()};
+  shrinkage.bytes += sizeof(TreeNodeHeader) + key.size() + cursor.value().size() + 1;
+  if (erases && cursor.leaf().nodeBytes() < shrinkage.bytes + pageBytes_ / 4)
+    cursor.touchNeighbours();
+}
+
+void LmdbTree::visitPages(const std::function<bool(uint64_t)>& enter) const {
+  const uint64_t pages = file_.size() / pageBytes_;
+  const auto enters = [&](uint64_t number) {
+    if (number >= pages) throw CorruptPage(number, "is missing");
+    return enter(number);
+  };
+  // A value that has shrunk within a transaction has more pages than it needs.
+  const auto visitValue = [&](uint64_t first) {
+    uint32_t count = 0;
+    std::memcpy(&count, touch(first, 1).data() + kTreeOverflowCountOffset, sizeof count);
+    for (uint64_t i = 1; i < count; ++i) enters(first + i);
+  };
+  if (root_ == kNoRoot || !enters(root_)) return;
+  for (std::vector<uint64_t> waiting{root_}; !waiting.empty();) {
+    const Page page(*this, waiting.back());
+    waiting.pop_back();
+    for (size_t i = 0; i < page.size(); ++i) {
+      const auto below = page.isLeaf() ? page.overflow(i) : page.child(i);
+      if (!below || !enters(*below)) continue;
+      if (page.isLeaf())
+        visitValue(*below);
+      else
+        waiting.push_back(*below);
+    }
+  }
+}
+
+uint64_t LmdbTree::offsetOfFirstKey(uint64_t root,
+                                    const std::function<std::string(uint64_t)>& read) {
+  for (uint64_t number = root, depth = 0; depth < kTreeDepthMax; ++depth) {
+    const std::string bytes = read(number);
+    const Page page(bytes, number);
+    if (page.isLeaf()) return number * bytes.size() + (page.key(0).data() - bytes.data());
+    number = page.child(0);
+  }
+  throw CorruptPage(root);
 }
 
 }  // namespace trainfs::mds

@@ -6,14 +6,20 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <stdexcept>
+#include <string>
 #include <string_view>
 
 #include "mds/state/store/store.h"
 
 namespace trainfs::mds {
 
-// get() and scan() throw NotInMemory at a page that they may not touch. They do the same at a
-// corrupt page, so that LMDB reads it and reports the error.
+struct CorruptPage final : std::runtime_error {
+  explicit CorruptPage(uint64_t page, const char* wrong = "is not a valid page of the tree")
+      : std::runtime_error("page " + std::to_string(page) + " " + wrong) {}
+};
+
+// Throws NotInMemory at a page that it may not touch, and CorruptPage at an invalid one.
 class LmdbTree final : public View {
  public:
   static constexpr uint64_t kNoRoot = UINT64_MAX;  // of an empty tree
@@ -25,6 +31,21 @@ class LmdbTree final : public View {
 
   std::optional<std::string_view> get(std::string_view key) const override;
   void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override;
+
+  // What the changes of one transaction have taken from the leaf that they touched last.
+  struct Shrinkage {
+    uint64_t leaf = kNoRoot;
+    size_t bytes = 0;
+  };
+  // Touches the pages that LMDB reads to replace or erase that key. These include the neighbours
+  // of the leaf if LMDB may merge it with one.
+  void touchForChange(std::string_view key, bool erases, Shrinkage& shrinkage) const;
+  // From the root down, including the pages of large values. It enters a page only if `enter`
+  // returns true, which it may do once for each.
+  void visitPages(const std::function<bool(uint64_t page)>& enter) const;
+  // In a file that is not mapped.
+  static uint64_t offsetOfFirstKey(uint64_t root,
+                                   const std::function<std::string(uint64_t page)>& read);
 
  private:
   class Page;

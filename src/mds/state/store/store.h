@@ -13,6 +13,8 @@
 #include <string_view>
 #include <vector>
 
+#include "mds/state/store/store_damage.h"
+
 namespace trainfs::mds {
 
 class RecentChanges;
@@ -135,12 +137,21 @@ class Store {
   }
   // Any thread. It and its view throw NotInMemory instead of waiting for the disk.
   virtual std::unique_ptr<View> snapshotInMemory() { return snapshot(); }
+  // Any thread. Its view verifies every page anew, and gives a checksum to one that has none.
+  virtual std::unique_ptr<View> snapshotForScrub() { return snapshot(); }
+  // A view that meets a damaged page notes it here, and throws Corruption.
+  virtual StoreDamage& damage() { return damage_; }
+  // The sum of a hash of each change since the store was opened. Any thread.
+  virtual uint64_t changesDigest() const { return 0; }
   // Null: the store does not record them.
   virtual const RecentChanges* recentChanges() const { return nullptr; }
   // The writer asks before it takes on more.
   virtual Room makeRoom() { return Room::kPlenty; }
   // By how much it may grow and still have plenty, as makeRoom() found last. Not beside that.
   virtual uint64_t spareBytes() const { return UINT64_MAX; }
+
+ private:
+  StoreDamage damage_;
 };
 
 }  // namespace trainfs::mds

@@ -50,16 +50,20 @@ class StoreCheckRpc final : public rpc::Check::Server {
   std::shared_ptr<Endpoint> endpoint_;
 };
 
+// Whether a check first compares the replicas. A repair must not rely on the leader's word alone.
+enum class Comparing { kNo, kToReport, kToRepair };
+
 // What the leader does while somebody waits for it: one answer at a time.
 class LeaderCheckRpc : public rpc::Check::Server {
  public:
-  explicit LeaderCheckRpc(LeadershipPtr leader) : leader_(std::move(leader)) {}
+  LeaderCheckRpc(LeadershipPtr leader, Comparing comparing)
+      : leader_(std::move(leader)), comparing_(comparing) {}
 
   kj::Promise<void> next(NextContext context) final {
     leader_->requireServing();
     KJ_REQUIRE(!std::exchange(busy_, true),
                "the previous request of this check is still in progress");
-    return leader_->guard(run(context)).attach(kj::defer([this] { busy_ = false; }));
+    return leader_->guard(step(context)).attach(kj::defer([this] { busy_ = false; }));
   }
 
  protected:
@@ -67,13 +71,27 @@ class LeaderCheckRpc : public rpc::Check::Server {
   const LeadershipPtr leader_;
 
  private:
+  kj::Promise<void> step(NextContext context) {
+    if (comparing_ != Comparing::kNo) {
+      const auto found = co_await leader_->log.compareReplicas();
+      KJ_REQUIRE(found.isConfirmed || comparing_ != Comparing::kToRepair,
+                 "not repairing anything, because the leader's metadata is damaged or no majority "
+                 "of the replicas confirms it; see 'tfs health'");
+      comparing_ = Comparing::kNo;
+      const std::vector<std::string> problems(found.problems.begin(), found.problems.end());
+      if (!problems.empty()) co_return answer(problems, 0, false, context.getResults());
+    }
+    co_await run(context);
+  }
+
+  Comparing comparing_;
   bool busy_ = false;
 };
 
 class StoreMendRpc final : public LeaderCheckRpc {
  public:
   explicit StoreMendRpc(std::shared_ptr<Endpoint> endpoint)
-      : LeaderCheckRpc(leaderOf(endpoint->leading())),
+      : LeaderCheckRpc(leaderOf(endpoint->leading()), Comparing::kToRepair),
         mutations_(endpoint->core->mutations),
         leases_(endpoint->core->clients.leases),
         endpoint_(std::move(endpoint)) {
@@ -137,8 +155,9 @@ template <typename Check, auto kSeen>
 class SteppedCheckRpc final : public LeaderCheckRpc {
  public:
   template <typename... Arguments>
-  explicit SteppedCheckRpc(LeadershipPtr leader, Arguments&&... arguments)
-      : LeaderCheckRpc(std::move(leader)), check_(std::forward<Arguments>(arguments)...) {}
+  SteppedCheckRpc(LeadershipPtr leader, Comparing comparing, Arguments&&... arguments)
+      : LeaderCheckRpc(std::move(leader), comparing),
+        check_(std::forward<Arguments>(arguments)...) {}
 
  private:
   kj::Promise<void> run(NextContext context) override {
@@ -164,7 +183,9 @@ rpc::Check::Client makeStoreMend(std::shared_ptr<Endpoint> endpoint) {
 rpc::Check::Client makeObjectCheck(const std::shared_ptr<Core>& core, ObjectCheck::Task task) {
   auto& leader = core->leader;
   return kj::heap<SteppedCheckRpc<ObjectCheck, &ObjectCheck::Found::objects>>(
-      leaderOf(core), task, leader.store, leader.readers, core->osts, leader.timer, leader.fsname,
+      leaderOf(core),
+      task == ObjectCheck::Task::kFind ? Comparing::kToReport : Comparing::kToRepair,
+      task, leader.store, leader.readers, core->osts, leader.timer, leader.fsname,
       pathFinder(core->operations));
 }
 
@@ -172,15 +193,16 @@ rpc::Check::Client makeNameCheck(const std::shared_ptr<Core>& core, NameCheck::T
   const NameCheck::Parts parts{core->leader.store, core->crossMdt.participant,
                                core->crossMdt.coordinator, core->mutations.choices,
                                core->leader.timer, core->leader.readers};
-  return kj::heap<SteppedCheckRpc<NameCheck, &NameCheck::Found::names>>(leaderOf(core), task,
-                                                                        parts);
+  return kj::heap<SteppedCheckRpc<NameCheck, &NameCheck::Found::names>>(
+      leaderOf(core), task == NameCheck::Task::kFind ? Comparing::kNo : Comparing::kToRepair, task,
+      parts);
 }
 
 rpc::Check::Client makeRecoveryCheck(const std::shared_ptr<Core>& core, bool discards) {
   const RecoveryCheck::Parts parts{core->leader.store, core->osts, core->leader.timer,
                                    pathFinder(core->operations), core->leader.readers};
-  return kj::heap<SteppedCheckRpc<RecoveryCheck, &ObjectCheck::Found::objects>>(leaderOf(core),
-                                                                                parts, discards);
+  return kj::heap<SteppedCheckRpc<RecoveryCheck, &ObjectCheck::Found::objects>>(
+      leaderOf(core), discards ? Comparing::kToRepair : Comparing::kNo, parts, discards);
 }
 
 }  // namespace trainfs::mds

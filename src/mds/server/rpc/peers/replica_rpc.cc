@@ -41,6 +41,13 @@ StoreCopyPage readStoreCopyPage(const View& view, const std::string& from) {
   return page;
 }
 
+void requireSoundSource(const Endpoint& endpoint) {
+  endpoint.requireRunning();
+  const auto condition = endpoint.replica.condition();
+  KJ_REQUIRE(!endpoint.replica.isDamaged() && condition.fault != ReplicaFault::kForked,
+             "this replica cannot be copied", condition.detail);
+}
+
 class StoreCopyRpc final : public rpc::StoreCopy::Server {
  public:
   StoreCopyRpc(std::shared_ptr<Endpoint> endpoint, ReplicaId by)
@@ -60,7 +67,7 @@ class StoreCopyRpc final : public rpc::StoreCopy::Server {
     if (snapshot == nullptr) co_return context.getResults().setEnd(true);
     auto read = [snapshot, from = from_] { return readStoreCopyPage(*snapshot->open(), from); };
     const auto page = co_await endpoint_->readers.run(std::move(read));
-    endpoint_->requireRunning();
+    requireSoundSource(*endpoint_);
     auto out = context.getResults().initPairs(page.pairs.size());
     for (size_t i = 0; i < page.pairs.size(); ++i) {
       out[i].setKey(bytes(page.pairs[i].first));
@@ -114,13 +121,17 @@ class ReplicaRpc final : public rpc::Replica::Server {
   }
 
   kj::Promise<void> copyStore(CopyStoreContext context) override {
-    endpoint_->requireRunning();
+    if (const uint64_t term = context.getParams().getLeaderTerm(); term != 0) {
+      const auto core = endpoint_->leading();
+      co_await core->leader.guard(kj::READY_NOW);
+      if (endpoint_->leadingTerm() != term) kj::throwFatalException(endpoint_->refusal());
+    }
+    requireSoundSource(*endpoint_);
     if (endpoint_->copied.size() >= kStoreCopiesMax)
       kj::throwFatalException(
           KJ_EXCEPTION(OVERLOADED, "other replicas are already copying this metadata store"));
     spdlog::info("the replica at {} is copying this metadata store", from_.address);
     context.getResults().setCopy(kj::heap<StoreCopyRpc>(endpoint_, from_.id));
-    return kj::READY_NOW;
   }
 
  private:

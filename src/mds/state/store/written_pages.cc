@@ -1,0 +1,86 @@
+#include "mds/state/store/written_pages.h"
+
+#include <algorithm>
+#include <string>
+
+#include "trainfs/base/codec.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr size_t kFreeListHeadBytes = 65'536;  // names more pages than a commit of the MDS takes
+
+// A record of the free list has a transaction as its key. Its value is a count and that many pages.
+std::vector<uint64_t> pagesOfFreeRecord(std::string_view value, const LmdbMeta& meta) {
+  Reader reader(value);
+  std::vector<uint64_t> pages;
+  for (auto left = reader.get<uint64_t>(); left > 0; --left) {
+    pages.push_back(reader.get<uint64_t>());
+    if (!reader.ok() || pages.back() > meta.lastPage)
+      throw CorruptPage(meta.tables[0].root, "leads to an invalid list of free pages");
+  }
+  return pages;
+}
+
+std::vector<uint64_t> pagesFreedBy(MDB_txn* txn, const LmdbMeta& meta) {
+  MDB_cursor* cursor = nullptr;
+  MDB_val key{}, value{};
+  int code = mdb_cursor_open(txn, static_cast<MDB_dbi>(LmdbTable::kFreeList), &cursor);
+  if (code == 0) code = mdb_cursor_get(cursor, &key, &value, MDB_LAST);
+  mdb_cursor_close(cursor);
+  if (code == MDB_NOTFOUND) return {};
+  if (code != 0) throw CorruptPage(meta.tables[0].root, "cannot be read");
+  if (Reader({static_cast<char*>(key.mv_data), key.mv_size}).get<uint64_t>() != meta.transaction)
+    return {};
+  return pagesOfFreeRecord({static_cast<char*>(value.mv_data), value.mv_size}, meta);
+}
+
+}  // namespace
+
+void WrittenPages::prepare(const LmdbMeta& last) {
+  if (isFree_.empty()) {
+    std::vector<bool> isFree(last.lastPage + 1);
+    pages_.tree(last, LmdbTable::kFreeList, PageAccess::kScrub).forEach("", [&](auto, auto value) {
+      for (const uint64_t page : pagesOfFreeRecord(value, last)) isFree[page] = true;
+    });
+    isFree_ = std::move(isFree);
+  }
+  const LmdbTree list = pages_.tree(last, LmdbTable::kFreeList, PageAccess::kFromDisk);
+  size_t bytes = 0;
+  list.scan("", "", [&](auto, auto value) { return (bytes += value.size()) < kFreeListHeadBytes; });
+  list.get(std::string(sizeof(uint64_t), '\xff'));
+}
+
+void WrittenPages::recordCommit(MDB_txn* txn, const LmdbMeta& meta) {
+  isFree_.resize(meta.lastPage + 1, true);
+  const auto freed = pagesFreedBy(txn, meta);
+  for (const uint64_t page : freed)
+    if (!isFree_[page]) pages_.verify(page, PageAccess::kFromDisk);
+  std::vector<uint64_t> written;
+  for (const auto table : {LmdbTable::kFreeList, LmdbTable::kRecords})
+    pages_.tree(meta, table, PageAccess::kUnverified).visitPages([&](uint64_t page) {
+      if (!isFree_[page]) return false;
+      isFree_[page] = false;
+      written.push_back(page);
+      return true;
+    });
+  for (const uint64_t page : freed) isFree_[page] = true;
+  std::ranges::sort(written);
+  for (size_t begin = 0, end = 0; begin < written.size(); begin = end) {
+    while (end < written.size() && written[end] - written[begin] == end - begin) ++end;
+    pages_.recordWritten(written[begin], end - begin);
+  }
+}
+
+uint64_t WrittenPages::countReusable(const LmdbMeta& last, uint64_t pinned) {
+  uint64_t count = 0;
+  pages_.tree(last, LmdbTable::kFreeList, PageAccess::kFromDisk)
+      .scan("", "", [&](std::string_view key, std::string_view value) {
+        if (Reader(key).get<uint64_t>() >= pinned) return false;
+        count += Reader(value).get<uint64_t>();
+        return true;
+      });
+  return count;
+}
+
+}  // namespace trainfs::mds

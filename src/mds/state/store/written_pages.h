@@ -1,0 +1,32 @@
+// Finds the pages that an LMDB commit has written and replaced. LMDB writes only to pages that were
+// free, so this keeps one bit for each page. Belongs to the writer of lmdb_store.
+#pragma once
+
+#include <lmdb.h>
+
+#include <cstdint>
+#include <vector>
+
+#include "mds/state/store/checked_pages.h"
+
+namespace trainfs::mds {
+
+// Throws CorruptPage.
+class WrittenPages {
+ public:
+  explicit WrittenPages(CheckedPages& pages) : pages_(pages) {}
+
+  // Before a transaction: verifies the ends of the free list, which LMDB is about to use.
+  void prepare(const LmdbMeta& last);
+  // Verifies each page that the commit has replaced, so that no damage moves to a page with a new
+  // checksum. Then records the checksums of the new pages. `txn` reads the commit.
+  void recordCommit(MDB_txn* txn, const LmdbMeta& meta);
+  // The number of pages that the transactions before `pinned` have freed.
+  uint64_t countReusable(const LmdbMeta& last, uint64_t pinned);
+
+ private:
+  CheckedPages& pages_;
+  std::vector<bool> isFree_;  // empty until the first transaction
+};
+
+}  // namespace trainfs::mds
