@@ -1,9 +1,12 @@
 """Faults of disks and of power."""
 
 import contextlib
+import errno
 import os
 import re
 import time
+
+import mdt_damage
 
 from . import steps
 from .actions import Incomplete
@@ -132,6 +135,28 @@ class FullDisk(DiskFault):
                 self.last(ost)
             self.cluster.await_health()
             time.sleep(SPACE_REPORT_SECONDS)
+
+
+class DamagedMdt(DiskFault):
+    """An MDS returns with a damaged or old file. fsck ends the fault, because it reads every page."""
+
+    needs = ()
+    destroys_data = False
+
+    def perform(self):
+        if len(self.cluster.mdss) < 3:
+            raise Incomplete
+        with self.claim(self.cluster.mdss) as name:
+            store, image = self.random.choice(self.cluster.targets(name)) / "mdt", self.run.dir / "mdt-image"
+            self.cluster.stop(name)
+            mdt_damage.copy_store(store, image)
+            self.cluster.start(name)
+            self.last(f"{name} moves on from its image")
+            self.cluster.stop(name, self.random.choice(("stop", "kill")))
+            self.say(f"{store.parent.name}: {mdt_damage.damage(store, image, self.random)}")
+            self.cluster.start(name)
+            self.cluster.insist("fsck", statuses=(0, errno.EUCLEAN))
+            self.cluster.await_health()
 
 
 class Corruption(DiskFault):
