@@ -544,6 +544,27 @@ TEST_CASE_METHOD(Trio, "a replica keeps the committed entries that a later leade
   CHECK(first.replica->condition().fault == ReplicaFault::kForked);
 }
 
+TEST_CASE_METHOD(Trio, "a replica with a newer log and one with a much later term elect a leader") {
+  forgetOnSecond();
+  third.storage->saveVote({.term = 5000});
+  first.start();
+  third.start();
+  CHECK(&awaitLeader() == &first);
+}
+
+TEST_CASE_METHOD(Trio, "a candidate that is left alone skips terms only once") {
+  forgetOnSecond();
+  startWait = std::chrono::seconds(1);
+  for (auto* node : {&second, &third}) delays[node->self.id] = 50 * kj::MILLISECONDS, node->start();
+  auto latest = [&] { return std::max(second.replica->term(), third.replica->term()); };
+  until([&] { return latest() > TermSkip::kUnit; });
+  isolate(second.self.id);
+  advance(1 * kj::SECONDS);
+  const uint64_t term = latest();
+  advance(10 * kj::SECONDS);
+  CHECK((latest() > term && latest() < term + TermSkip::kUnit));
+}
+
 TEST_CASE_METHOD(Trio, "a follower that returns from an old image catches up") {
   Node image(*this, member(9), members);
   await(make(first, "acknowledged"));

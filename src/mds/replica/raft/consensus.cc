@@ -165,8 +165,12 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
   KJ_REQUIRE(failure == 0, "Raft step failed; the replicas of this MDT may be inconsistent",
              raft_strerror(failure), raft_errmsg(&raft));
 
-  // A candidate may choose any term above those that it has seen.
-  const bool startsElection = raft.state == RAFT_CANDIDATE && (update.flags & (RAFT_UPDATE_CURRENT_TERM));
+  // A candidate may choose any term above those that it has seen. It skips only when it wins the
+  // pre-vote: alone, it would use up the terms of its generation within days.
+  const bool startsElection = event.type == RAFT_RECEIVE &&
+                              event.receive.message->type == RAFT_REQUEST_VOTE_RESULT &&
+                              raft.state == RAFT_CANDIDATE &&
+                              (update.flags & (RAFT_UPDATE_CURRENT_TERM));
   if (startsElection) raft.current_term += skippedTerms;
 
   Effects effects;
@@ -193,6 +197,10 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
     auto& message = update.messages.batch[i];
     if (startsElection && message.type == RAFT_REQUEST_VOTE)
       message.request_vote.term += skippedTerms;
+    // libraft refuses a pre-vote in the request's term, so its sender would never learn a later one.
+    if (message.type == RAFT_REQUEST_VOTE_RESULT && !message.request_vote_result.vote_granted)
+      message.request_vote_result.term =
+          std::max(message.request_vote_result.term, raft.current_term);
     // Who was asked to lead may disturb others at once, not each time he tries it again.
     if (event.type == RAFT_TIMEOUT && message.type == RAFT_REQUEST_VOTE)
       message.request_vote.disrupt_leader = false;
