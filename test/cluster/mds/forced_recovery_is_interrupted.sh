@@ -16,13 +16,16 @@ halt KILL mds0 mds1
 mv "$cluster/mds0" "$WORK/survivor"
 
 interruptions=0
-for flush in $(seq 14); do
-  rm -rf "${cluster:?}/mds0"
-  cp -a "$WORK/survivor" "$cluster/mds0"
+for ((flush = 1; ; flush++)); do
+  cp -a "$WORK/survivor" "$WORK/attempt"
   # strace counts the calls of each thread. If the main thread makes too few, the server fails to listen.
   strace -o /dev/null -e trace=fdatasync -e "inject=fdatasync:signal=KILL:when=$flush" \
-    trainfs-mds --force-new-cluster "--listen=$(address ost0)" "$cluster/mds0" 2>"$WORK/said" && fail "the server succeeded"
-  [ $? != 137 ] || interruptions=$((interruptions + 1))
+    trainfs-mds --force-new-cluster "--listen=$(address ost0)" "$WORK/attempt" 2>"$WORK/said" && fail "the server succeeded"
+  # A complete run is not served. A repeated one is 16 generations ahead of the clock, so the mount would refuse it.
+  [ $? = 137 ] || break
+  interruptions=$flush
+  rm -rf "${cluster:?}/mds0"
+  mv "$WORK/attempt" "$cluster/mds0"
   serve mds0 "${force[@]}"
   expect_soon 20 sh -c "ls '$mnt' | grep -c file"
   until_true 60 mkdir -p "$mnt/round$flush" # the mount may not have noticed its eviction yet
