@@ -3,12 +3,10 @@
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/faults/mdt_faults.sh
 . "$ROOT/test/lib/faults/mdt_faults.sh"
+# shellcheck source=test/lib/harness/upgrades.sh
+. "$ROOT/test/lib/harness/upgrades.sh"
 cluster_without all # Another replica would repair it.
 start_cluster 1
-fails_saying() { # WORDS COMMAND...
-  ! timeout "$(scaled 60)" "${@:2}" >said 2>&1 || fail "${*:2} has succeeded"
-  grep -q "$1" said || fail "${*:2}: $(cat said)"
-}
 touch "$mnt/file"
 setfattr -n user.lost -v "$(printf 'precious%05000d' 0)" "$mnt/file"
 minicluster stop mds0
@@ -16,10 +14,10 @@ rot precious "$cluster/mds0/mdt/data.mdb"
 minicluster start mds0
 minicluster remount "$mnt"
 
-fails_saying "Input/output error" getfattr -n user.lost "$mnt/file"
-fails_saying "Input/output error" setfattr -x user.lost "$mnt/file"
-fails_saying "delete DIR/mdt/data.sums" "$tfs" health "$mnt"
-fails_saying "not repairing anything" "$tfs" fsck --repair "$mnt"
+fails_with "Input/output error" timeout "$(scaled 60)" getfattr -n user.lost "$mnt/file"
+fails_with "Input/output error" timeout "$(scaled 60)" setfattr -x user.lost "$mnt/file"
+fails_with "delete DIR/mdt/data.sums" timeout "$(scaled 60)" "$tfs" health "$mnt"
+fails_with "not repairing anything" timeout "$(scaled 60)" "$tfs" fsck --repair "$mnt"
 echo written >"$mnt/other"
 minicluster kill mds0
 minicluster start mds0
