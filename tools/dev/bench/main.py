@@ -9,6 +9,8 @@
   bench --quick --rows ROW,...        one run of trainfs-network that is not saved, for tuning
   bench --replication                 compare replicated systems instead
   bench --keys                        compare trainfs without keys, with keys and with encryption instead
+  bench --server-cpu --release bcb6e09
+                                      compare the servers' CPU time for small operations with that release instead
   bench --show FILE                   print saved results
   bench ... --docs DIR                also write a report, DIR/speed.md, and its chart, DIR/speed.svg
   bench ... --page docs/users/performance.md
@@ -65,6 +67,13 @@ trainfs-encrypt
 trainfs-local-no-keys, trainfs-local-keys
              the first two with short-circuit reads; measured only if --only names them
 
+With --server-cpu, the rows are the CPU time of all MDSs and OSSs for a create, for a lookup by a cold client, and for a
+new file of 4 KiB, which includes its sync in the background. The defaults are --turns 7 --dir /dev/shm/trainfs-bench
+--results bench-server-cpu.json.
+
+trainfs-servers
+             3 MDSs and 3 OSTs in 3 racks, with three copies and -o nolocal_reads
+
 Microbenchmarks: ninja -C build test/bench/micro && build/test/bench/micro
 
 Each run is saved to the results file when it ends. If the file exists, new runs are added, and the medians cover all.
@@ -85,6 +94,7 @@ import rows
 from commands import BenchError
 from saved import ROUND_TRIP, Results, machine
 from site_systems import Site
+from systems import TimedServers
 from workloads import Plan, Run, training_python
 
 
@@ -102,6 +112,8 @@ def chosen_systems(args: argparse.Namespace) -> dict[str, lineup.Factory]:
     variants = [*lineup.variant_options(args.variant)]
     if site := site_of(args):
         return lineup.choose(lineup.at_site(site, args.variant), only, [lineup.SITE, *variants] if args.quick else [])
+    if args.server_cpu:
+        return lineup.choose({lineup.SERVERS: TimedServers}, only, [])
     if args.keys:
         return lineup.choose(lineup.with_and_without_keys(), only, [*lineup.FOR_KEYS])
     available = lineup.replicated() if args.replication else lineup.unreplicated(args.variant)
@@ -204,15 +216,18 @@ def parse_arguments() -> argparse.Namespace:
     add("--page", metavar="FILE", help="replace the generated tables in this Markdown file, and keep its other text")
     add("--replication", action="store_true", help="compare systems that store three copies")
     add("--keys", action="store_true", help="measure the cost of authentication and encryption")
+    add("--server-cpu", action="store_true", help="measure the servers' CPU time for creates, lookups and small files")
     modes = parser.parse_args()
     others = (modes.loopback, modes.replication, modes.keys, modes.floors)
     selections = (modes.only, modes.rows, modes.variant, modes.quick, modes.results, modes.page, modes.docs)
-    at_site = modes.site or not any((*others, *selections))
+    at_site = modes.site or not any((*others, modes.server_cpu, *selections))
     parser.set_defaults(site=at_site, results="bench-site.json" if at_site else "bench.json")
     if modes.replication:
         parser.set_defaults(turns=3, scale=0.5, results="bench-replication.json")
     if modes.keys:
         parser.set_defaults(results="bench-keys.json")
+    if modes.server_cpu:
+        parser.set_defaults(turns=7, dir="/dev/shm/trainfs-bench", results="bench-server-cpu.json")
     if modes.floors or modes.quick:
         parser.set_defaults(turns=1 if modes.quick else 3)
     args = parser.parse_args()
@@ -226,6 +241,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--replication cannot be combined with --variant, --floors, --page or --docs")
     if args.keys and (args.replication or args.variant or args.floors or args.page or args.docs):
         parser.error("--keys cannot be combined with --replication, --variant, --floors, --page or --docs")
+    if args.server_cpu and any((args.site, *others, args.variant, args.page, args.docs)):
+        parser.error("--server-cpu cannot be combined with another mode, --variant, --page or --docs")
     if args.minutes is not None and not args.minutes > 0:
         parser.error("--minutes must be greater than 0")
     if args.turns < 1 or not 0 < args.scale <= 1000:

@@ -2,6 +2,7 @@
 
 import statistics
 
+import rows
 from floors import verdict
 from key_cost import paired_ratios
 from lineup import RELEASE_MARK, is_release
@@ -11,6 +12,7 @@ from tables import format_ratio, markdown, paragraphs
 SPEED_FLOOR = 0.9  # A row misses it only if it is below in every turn.
 # The highest acceptable median, as a share of the release's cost.
 COST_LIMITS = {"cpu_per_gb_write": 0.7, "cpu_per_gb_cold_read": 0.7, "disk_bytes_per_tiny_file": 1 / 3}
+COST_LIMITS |= dict.fromkeys(rows.SERVER_CPU, 1.1)
 
 
 def comparison(results: Results, release: str) -> str:

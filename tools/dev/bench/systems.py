@@ -1,17 +1,19 @@
 """The file systems that can be measured: how each one is started, remounted and removed."""
 
 import contextlib
+import ctypes
 import os
 import shlex
 import shutil
 import subprocess
 import sys
+import time
 import uuid
 from pathlib import Path
 from typing import TextIO
 
-from commands import BENCH, MINICLUSTER, BenchError, program, run
-from rows import ACCESS_PATTERNS, BASIC, DIRECTORY_OPERATIONS, ON_LOOPBACK, SEQUENTIAL, SMALL_FILES
+from commands import BENCH, MINICLUSTER, BenchError, output, program, run
+from rows import ACCESS_PATTERNS, BASIC, DIRECTORY_OPERATIONS, ON_LOOPBACK, SEQUENTIAL, SERVER_CPU, SMALL_FILES
 
 MARK = "TRAINFS_BENCH"  # This environment variable identifies the processes whose CPU time counts.
 DEPS = os.environ.get("TRAINFS_DEPS", "/opt/trainfs-deps")
@@ -101,6 +103,38 @@ class CountedTrainfs(Trainfs):
 
 class AsyncTrainfs(CountedTrainfs):
     rows = DIRECTORY_OPERATIONS
+
+
+class TimedServers(Trainfs):
+    """Three MDSs and three copies, whose CPU time is measured without that of the client."""
+
+    rows = SERVER_CPU
+
+    def command(self, verb: str) -> list[str]:
+        shape = ["--mds", "3", "--osts", "3", "--racks", "3", "--no-manager", "-o", "nolocal_reads"]
+        return [*super().command(verb), *(shape if verb == "up" else [])]
+
+    def up(self, log: TextIO) -> None:
+        super().up(log)
+        build = self.environment.get("TRAINFS_BUILD")
+        tfs = f"{build}/tools/tfs/tfs" if build else program("tfs")
+        run([tfs, "setstripe", "--copies", "3", "-c", "1", self.mount], log)
+        run([tfs, "health", "--wait", "60", self.mount], log)
+        pids = [pid for kind in ("mds", "ost") for pid in output(MINICLUSTER, "pid", self.state, kind).split()]
+        if len(pids) != 6:
+            raise BenchError(f"only {len(pids)} of its 6 servers run")
+        self.clocks = [cpu_clock(int(pid)) for pid in pids]
+
+    def cpu_seconds(self) -> float:
+        return sum(map(time.clock_gettime, self.clocks))
+
+
+def cpu_clock(pid: int) -> int:
+    """This clock counts nanoseconds, whereas /proc/PID/stat counts ticks."""
+    clock = ctypes.c_int()
+    if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise BenchError(f"cannot read the CPU time of process {pid}: {os.strerror(error)}")
+    return clock.value
 
 
 class Local(System):

@@ -6,7 +6,7 @@ import rows
 from lineup import BASELINES, is_ours, is_peer
 from saved import Results
 
-LESS_IS_BETTER = ("us", "CPU s/GB", "B/file")
+LESS_IS_BETTER = ("us", "CPU s/GB", "CPU us/file", "B/file")
 BEST = "best peer"
 MIB = 1 << 20
 

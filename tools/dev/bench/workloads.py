@@ -2,11 +2,13 @@
 
 import json
 import os
+import random
 import runpy
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TextIO
@@ -20,6 +22,7 @@ MIB = 1 << 20
 GIB = 1 << 30
 TINY_FILES, TINY_FILE_BYTES = 10_000, 100
 SERVERS_SYNC_SECONDS = 12  # By then an OSS has synced its idle objects, and an MDS has written a checkpoint.
+SETTLE_SECONDS = 7  # By then the OSSs have synced and settled the objects that were written.
 fio = runpy.run_path(str(BENCH / "fsbench"))["fio"]
 
 
@@ -62,7 +65,7 @@ class Run:
         try:
             self.system.up(self.plan.log)
             results = self.fsbench() | self.access_patterns() | self.shared_file()
-            results |= self.everyday() | self.cpu_costs() | self.disk_cost() | self.training()
+            results |= self.everyday() | self.cpu_costs() | self.disk_cost() | self.server_cpu() | self.training()
         finally:
             self.system.down(self.plan.log)
         return {row: results[row] for row in self.wanted if row in results}
@@ -153,6 +156,29 @@ class Run:
         for number in range(count):
             (folder / str(number)).write_bytes(os.urandom(TINY_FILE_BYTES))
         return {rows.DISK_COST: {"value": round((settled_bytes() - before) / count), "unit": "B/file"}}
+
+    def server_cpu(self) -> dict[str, Row]:
+        """The files are spread over many directories, so that the client's prefetching saves few lookups."""
+        if not set(rows.SERVER_CPU) & set(self.wanted):
+            return {}
+        folders = [Path(self.system.mount, f"d{number}") for number in range(max(1, int(500 * self.plan.scale)))]
+        for folder in folders:
+            folder.mkdir()
+        files = [folder / f"f{number}" for number in range(4) for folder in folders]
+
+        def cost(call: Callable[[Path], object], paths: list[Path], wait_seconds: int = 0) -> Row:
+            before = self.system.cpu_seconds()
+            for path in paths:
+                call(path)
+            time.sleep(wait_seconds)
+            return {"value": round((self.system.cpu_seconds() - before) * 1e6 / len(paths), 1), "unit": "CPU us/file"}
+
+        creates = cost(lambda path: path.open("wb").close(), files)
+        self.system.remount(self.plan.log)
+        random.Random(1).shuffle(files)
+        lookups = cost(os.stat, files)
+        writes = cost(lambda folder: (folder / "small").write_bytes(os.urandom(4096)), folders, SETTLE_SECONDS)
+        return dict(zip(rows.SERVER_CPU, (creates, lookups, writes), strict=True))
 
     def cold_read(self, rw: str = "read", **options: str | int) -> Row:
         self.system.remount(self.plan.log)
