@@ -5,7 +5,7 @@ plan            what a seed switches on
 run             one seed: the load, with threads for actions and faults
 final_checks    what must hold at the end
 
-steps, actions, *_actions, faults, disk_faults, clients     the kinds that a seed chooses from, one class each
+steps, actions, *_actions, faults, *_faults, clients        the kinds that a seed chooses from, one class each
 trees, slots, homes, tree_builder, worker, views, manifest  the workloads and their models
 linked, linked_model                                        those of a directory that is linked to a bucket
 cluster, disks, network, machine, buckets                   the cluster, and what it runs on

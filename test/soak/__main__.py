@@ -23,10 +23,9 @@ from pathlib import Path
 
 from . import ROOT, machine
 from .base import Failure
-from .plan import FAMILIES, KINDS, Plan, allowed_kinds
+from .plan import COVERING_SEEDS, FAMILIES, KINDS, Plan, allowed_kinds
 from .run import Run
 
-COVERING_SEEDS = 20
 EVENTS_SHOWN = 20
 EXAMPLES = """examples:
   tools/soak --seeds 20
@@ -90,6 +89,8 @@ def problem_with(options):
     for kind in options.forced:
         if options.osts < kind.osts_min:
             return f"{kind.name} needs at least {kind.osts_min} OSTs"
+        if options.mds < kind.mdss_min:
+            return f"{kind.name} needs at least {kind.mdss_min} MDSs"
         if options.mdts and options.mdts < kind.mdts_min:
             return f"{kind.name} needs at least {kind.mdts_min} MDTs"
     if not (options.build / "src/oss/trainfs-oss").exists():

@@ -28,6 +28,7 @@ class Kind:
     needs = ()  # "disks", "network", "clocks", "pools", "restic" or "bucket"
     osts_min = 1
     mdts_min = 1
+    mdss_min = 1
 
     def __init_subclass__(cls):
         cls.name = re.sub(r"(?<=.)(?=[A-Z])", "-", cls.__name__).lower()

@@ -7,9 +7,9 @@ import re
 import signal
 import struct
 import sys
-import tomllib
 from pathlib import Path
 
+import disk_damage
 import stepped_clocks
 
 from . import ROOT, machine
@@ -139,11 +139,36 @@ class Cluster:
             disk.shut_down()
         for name in names:
             self.stop(name)
-        for disk in disks:
+        for name in names:
+            self.reboot(name)
+
+    def reboot(self, name):
+        """The disks of a server that is down work again, without what it has not flushed."""
+        for disk in self.disks[name]:
             disk.unmount()
             disk.mount()
-            uuid = tomllib.loads((disk.path / "trainfs-target.toml").read_text())["uuid"]
-            Path("/run/trainfs", uuid).unlink(missing_ok=True)  # A reboot empties /run.
+            disk_damage.remove_runtime_file(disk.path)
+
+    @contextlib.contextmanager
+    def ending(self, name):
+        """The server may exit in this context. If it does not, it is killed at the end."""
+        self.running.discard(name)
+        yield
+        with contextlib.suppress(CommandFailed):  # It has exited.
+            self.stop(name)
+        started, ended = self.dir / "run" / name, self.dir / "run" / f"{name}.end"
+        if started.exists():  # minicluster would report an unexpected exit.
+            wait_until_none(lambda: not ended.exists() and f"{name} has not ended")
+            started.unlink()
+            ended.unlink()
+
+    @contextlib.contextmanager
+    def frozen(self, name):
+        """No thread of the server runs in this context."""
+        os.kill(pid := self.pid(name), signal.SIGSTOP)
+        wait_until_none(lambda: _has_active_thread(pid) and f"{name} has not stopped")
+        yield
+        os.kill(pid, signal.SIGCONT)
 
     def set_clock(self, name, ahead_seconds):
         with open(os.open(self.dir / f"clock-{name}", os.O_WRONLY | os.O_CREAT), "wb") as clock:
@@ -179,6 +204,14 @@ class Cluster:
                 # The abort helper ends by itself, after it has failed the calls that wait for its mount.
                 if ours and mark in (process / "environ").read_bytes().split(b"\0") and not _aborts(process):
                     os.kill(int(process.name), signal.SIGKILL)
+
+
+def _has_active_thread(pid):
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):  # It has ended.
+            if re.search(r"^State:\s[RSD]", (thread / "status").read_text(), re.MULTILINE):
+                return True
+    return False
 
 
 def _aborts(process):

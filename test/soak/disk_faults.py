@@ -1,16 +1,15 @@
 """Faults of disks and of power."""
 
 import contextlib
-import errno
 import os
 import re
+import subprocess
+import sys
 import time
 
-import mdt_damage
-
-from . import steps
+from . import ROOT, steps
 from .actions import Incomplete
-from .base import TIMEOUT_SECONDS, execute, wait_until_none
+from .base import TIMEOUT_SECONDS, Failure, execute, wait_until_none
 from .faults import Fault
 from .manifest import BLOCK_BYTES
 from .trees import Dataset
@@ -36,6 +35,11 @@ class DiskFault(Fault):
 
         wait_until_none(problem)
 
+    def scrub(self, ost):
+        self.cluster.await_health()
+        for _ in range(2):  # The first may join a scrub that has passed the objects.
+            self.cluster.insist("scrub", "start", "--wait", self.cluster.osts.index(ost))
+
 
 class PowerCut(DiskFault):
     """One server loses what it has not flushed."""
@@ -48,7 +52,7 @@ class PowerCut(DiskFault):
 
 
 class SitePowerCut(DiskFault):
-    """All servers lose power right after the applications have synced."""
+    """All servers lose power while one process writes. The other applications have just synced."""
 
     def perform(self):
         with self.run.unsynced_writes, contextlib.ExitStack() as stack:
@@ -59,9 +63,31 @@ class SitePowerCut(DiskFault):
             for tree in (*self.run.trees, self.run.dataset):
                 tree.call("sync_closed_files")
             self.run.call_workers("sync")
-            self.say("all servers are off")
-            self.cluster.cut_power(*self.cluster.servers)
-            self.cluster.start(*self.cluster.servers)
+            self.cut_under_writer()
+
+    def cut_under_writer(self):
+        mounts = [mount.path for mount in self.run.mounts if mount.name != "user-mount"]
+        self.random.shuffle(mounts)
+        label = f"{self.name}{next(self.run.numbers)}"
+        written, read = mounts[0] / label, mounts[-1] / label
+        script = ROOT / "test/lib/workloads/unsynced_writer.py"
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        writer = subprocess.Popen(
+            [sys.executable, script, written, read, str(self.random.random())], bufsize=0, **pipes
+        )
+        writer.stdout.readline()
+        self.last(f"a process writes on {mounts[0].name}", longest_seconds=3)
+        self.say("all servers are off")
+        self.cluster.cut_power(*self.cluster.servers)
+        with contextlib.suppress(BrokenPipeError):  # Its output says why it has ended.
+            writer.stdin.write(b"stop\n")  # Further writes would hide a loss.
+        self.cluster.start(*self.cluster.servers)
+        output = writer.communicate(timeout=TIMEOUT_SECONDS)[0].decode().strip()
+        if writer.returncode:
+            raise Failure(f"the writer in {written} has failed: {output}")
+        self.say(output)
+        execute("rm", "-r", written)
+        execute("sync", "--file-system", mounts[0], statuses=(0, 1))  # A later caller must not get the error.
 
 
 class BrokenDisk(DiskFault):
@@ -137,28 +163,6 @@ class FullDisk(DiskFault):
             time.sleep(SPACE_REPORT_SECONDS)
 
 
-class DamagedMdt(DiskFault):
-    """An MDS returns with a damaged or old file. fsck ends the fault, because it reads every page."""
-
-    needs = ()
-    destroys_data = False
-
-    def perform(self):
-        if len(self.cluster.mdss) < 3:
-            raise Incomplete
-        with self.claim(self.cluster.mdss) as name:
-            store, image = self.random.choice(self.cluster.targets(name)) / "mdt", self.run.dir / "mdt-image"
-            self.cluster.stop(name)
-            mdt_damage.copy_store(store, image)
-            self.cluster.start(name)
-            self.last(f"{name} moves on from its image")
-            self.cluster.stop(name, self.random.choice(("stop", "kill")))
-            self.say(f"{store.parent.name}: {mdt_damage.damage(store, image, self.random)}")
-            self.cluster.start(name)
-            self.cluster.insist("fsck", statuses=(0, errno.EUCLEAN))
-            self.cluster.await_health()
-
-
 class Corruption(DiskFault):
     """Bytes of synced blocks change on one OST. A scrub ends the fault, so that no block rots on all its OSTs."""
 
@@ -186,11 +190,6 @@ class Corruption(DiskFault):
             self.say(f"{ost}, object {path.name}, offset {offset}")
             with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:
                 os.pwrite(file.fileno(), b"ROT!", offset)
-
-    def scrub(self, ost):
-        self.cluster.await_health()
-        for _ in range(2):  # The first may join a scrub that has passed the objects.
-            self.cluster.insist("scrub", "start", "--wait", self.cluster.osts.index(ost))
 
 
 class Rot(Corruption):

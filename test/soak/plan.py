@@ -10,9 +10,10 @@ from . import (  # noqa: F401 (kinds)
     home_actions,
     private_actions,
     slots,
+    store_faults,
     worker_actions,
 )
-from .actions import Action, MigrateToPool
+from .actions import Action, Bench, MigrateToPool
 from .base import Failure
 from .clients import Client, Mount
 from .faults import Fault, KillManager
@@ -21,6 +22,7 @@ from .steps import Step
 FAMILIES = {"clients": Client, "steps": Step, "actions": Action, "faults": Fault}
 KINDS = {kind.name: kind for family in FAMILIES.values() for kind in family.kinds()}
 MOUNTS_MIN = 3
+COVERING_SEEDS = 20
 MDT_COUNTS = 1, 2, 2  # A single MDT takes its own paths through the MDS.
 
 
@@ -31,7 +33,12 @@ def allowed_kinds(options):
         kind
         for kind in KINDS.values()
         if kind in options.forced
-        or (kind not in options.excluded and options.osts >= kind.osts_min and mdts >= kind.mdts_min)
+        or (
+            kind not in options.excluded
+            and options.osts >= kind.osts_min
+            and mdts >= kind.mdts_min
+            and options.mds >= kind.mdss_min
+        )
     ]
     if any("bucket" in kind.needs and (kind in options.forced or issubclass(kind, Action)) for kind in kinds):
         return kinds
@@ -50,7 +57,8 @@ class Plan:
         self.required = set(options.forced)
         for family in (Fault, Action):
             if kinds := [kind for kind in plain if issubclass(kind, family)]:
-                self.required.add(kinds[seed % len(kinds)])
+                turns = min(len(kinds), COVERING_SEEDS)
+                self.required.update(kind for at, kind in enumerate(kinds) if at * turns // len(kinds) == seed % turns)
             if kinds := [kind for kind in allowed if issubclass(kind, family) and kind not in plain]:
                 self.required.add(kinds[seed // 2 % len(kinds)])
         drawn = self.random("mdts").choice(MDT_COUNTS)
@@ -64,13 +72,18 @@ class Plan:
 
     def _protect_single_copies(self, forced, allowed):
         destructive = {kind for kind in Fault.kinds() if kind.destroys_data}
-        if MigrateToPool in forced and destructive & forced:
-            raise Failure(f"{MigrateToPool.name} cannot be combined with faults that destroy a copy")
         if MigrateToPool in allowed and KillManager in self.required:  # The manager moves the single copies.
             self.required.add(MigrateToPool)
             self.kinds.add(MigrateToPool)
-        if MigrateToPool in self.kinds:
-            dropped = {MigrateToPool} if destructive & self.required and MigrateToPool not in forced else destructive
+        self._separate(MigrateToPool, destructive, forced)
+        # After these faults, the single copies of its probes would need an operator.
+        self._separate(Bench, {*store_faults.OstFault.kinds(), store_faults.TwoBadDisks}, forced)
+
+    def _separate(self, action, faults, forced):
+        if action in forced and (names := sorted(kind.name for kind in faults & forced)):
+            raise Failure(f"{action.name} writes single copies, so it cannot be combined with {', '.join(names)}")
+        if action in self.kinds:
+            dropped = {action} if faults & self.required and action not in forced else faults
             self.kinds -= dropped
             self.required -= dropped
 

@@ -46,13 +46,13 @@ for round in $(seq "${TRAINFS_MDT_FAULTS:-$(by_form 2 20)}"); do
   victim=mds$((RANDOM % 3)) fault_seed=$RANDOM
   store=$cluster/$victim/mdt
   freeze $victim
-  python3 -c 'import mdt_damage, sys; mdt_damage.copy_store(*sys.argv[1:])' "$store" image
+  python3 -m disk_damage copy "$store" image
   thaw
   ((RANDOM % 2)) || make_leader $victim
   job_checks_all
   minicluster "${endings[RANDOM % 2]}" $victim
-  fault=$(python3 -c 'import mdt_damage, pathlib, random, sys
-print(mdt_damage.damage(*map(pathlib.Path, sys.argv[1:3]), random.Random(sys.argv[3])))' "$store" image "$fault_seed")
+  read -r file fault < <(python3 -m disk_damage choose mdt "$seed" "$round")
+  fault=$(python3 -m disk_damage damage "$store" image "$file" "$fault" "$fault_seed")
   echo "round $round, $victim: $fault"
   minicluster start $victim
   make_leader $victim

@@ -1,0 +1,138 @@
+"""Faults of the stores of MDTs and the indexes of OSTs, alone and in pairs."""
+
+import contextlib
+import errno
+import shutil
+
+import disk_damage
+
+from .base import TIMEOUT_SECONDS, execute
+from .disk_faults import DiskFault
+
+
+class StoreFault(DiskFault):
+    def perform(self):
+        with self.outage():
+            pass
+        self.recover()
+
+    def outage(self):
+        """A context in which one server is out of service. At its end, the server returns with any damage."""
+        raise NotImplementedError
+
+    def recover(self):
+        """Leaves no damage for the next fault to add to."""
+        raise NotImplementedError
+
+    def stop_and_damage(self, name, store, image, files, faults):
+        self.last(f"{name} moves on from its image")
+        self.cluster.stop(name, verb := self.random.choice(("stop", "kill")))
+        done = disk_damage.damage(store, image, self.random.choice(files), self.random.choice(faults), self.random)
+        self.say(f"{store.relative_to(self.cluster.dir)} after a {verb}: {done}")
+        shutil.rmtree(image)
+
+
+class MdtFault(StoreFault):
+    mdss_min = 3
+    destroys_data = False
+
+    def recover(self):
+        self.cluster.insist("fsck", statuses=(0, errno.EUCLEAN))  # It reads every page.
+        self.cluster.await_health()
+
+
+class DamagedMdt(MdtFault):
+    """An MDS returns with a damaged or old file."""
+
+    needs = ()
+
+    @contextlib.contextmanager
+    def outage(self):
+        with self.claim(self.cluster.mdss) as name:
+            store, image = self.random.choice(self.cluster.targets(name)) / "mdt", self.run.dir / "mdt-image"
+            self.cluster.stop(name)
+            disk_damage.copy_store(store, image)
+            self.cluster.start(name)
+            self.stop_and_damage(name, store, image, disk_damage.MDT_FILES, disk_damage.FAULTS)
+            yield
+            self.cluster.start(name)
+
+
+class MdtDiskFault(MdtFault):
+    """One disk fails under a running MDS. Its MDT must take changes before the disk is repaired."""
+
+    @contextlib.contextmanager
+    def outage(self):
+        with self.claim(self.cluster.mdss) as name:
+            mdt = self.random.randrange(self.run.plan.mdts)
+            path = self.run.mounts[0].path / f"{self.name}{next(self.run.numbers)}"
+            self.say(f"MDT{mdt} of {name}")
+            with self.failing(name, self.cluster.disks[name][mdt]):
+                execute("tfs", "mkdir", "-i", mdt, path, seconds=TIMEOUT_SECONDS)
+                execute("sync", path, seconds=TIMEOUT_SECONDS)
+                self.last("changes go on")
+                yield
+            execute("rmdir", path)
+
+
+class BrokenMdtDisk(MdtDiskFault):
+    @contextlib.contextmanager
+    def failing(self, name, disk):
+        with self.cluster.ending(name):  # An MDS exits when a write fails.
+            self.say((fail := self.random.choice((disk.shut_down, disk.turn_read_only))).__name__)
+            fail()
+            yield
+        self.cluster.reboot(name)
+        self.cluster.start(name)
+
+
+class HungMdtDisk(MdtDiskFault):
+    @contextlib.contextmanager
+    def failing(self, name, disk):
+        disk.freeze()
+        yield
+        disk.thaw()
+
+
+class OstFault(StoreFault):
+    needs = ()
+
+    @contextlib.contextmanager
+    def outage(self):
+        with self.claim(self.cluster.osts) as self.ost:
+            store, image = self.cluster.dir / self.ost, self.run.dir / "ost-image"
+            with self.cluster.frozen(self.ost):  # The MDS refuses an image from before a restart.
+                disk_damage.copy_store(store, image)
+            self.stop_and_damage(self.ost, store, image, disk_damage.INDEX_FILES, self.faults)
+            yield
+            self.cluster.start(self.ost)
+
+    def recover(self):
+        self.scrub(self.ost)  # It reads every page of the index.
+        self.cluster.await_health()
+
+
+class DamagedIndex(OstFault):
+    """An OSS returns with a damaged or old file in its index."""
+
+    faults = disk_damage.FILE_FAULTS
+
+
+class RestoredOst(OstFault):
+    """An OSS returns from an image that was taken while it ran."""
+
+    faults = ("old-image",)
+
+
+class TwoBadDisks(DiskFault):
+    """An MDS and an OSS are out of service at the same time, and then both repair themselves."""
+
+    mdss_min = 3
+
+    def perform(self):
+        families = self.random.sample((MdtFault, OstFault), 2)
+        first, second = (self.random.choice(family.kinds())(self.run, self.random) for family in families)
+        with first.outage(), second.outage():
+            self.last(f"{first.name} overlaps {second.name}")
+        first.recover()
+        second.recover()
