@@ -55,6 +55,7 @@ commit_source = custom_target('commit', output: 'commit.cc', build_always_stale:
 build_commit = declare_dependency(link_whole: static_library('commit', commit_source, override_options: 'unity=off'))
 
 lmdb_file_lib = static_library('lmdb_file', 'process/lmdb_file.cc', 'process/lmdb_pages.cc', 'base/map_size.cc',
+  'lmdb/checked_commits.cc', 'lmdb/checked_pages.cc', 'lmdb/lmdb_tree.cc', 'lmdb/page_checksums.cc', 'lmdb/written_pages.cc',
   include_directories: includes, dependencies: [dependencies['lmdb'], base])
 lmdb_file = declare_dependency(link_with: lmdb_file_lib, include_directories: includes)
 

@@ -16,6 +16,7 @@
 #include "oss/control/control.h"
 #include "oss/control/disk_watch.h"
 #include "oss/control/leftovers.h"
+#include "oss/index_repairs.h"
 #include "oss/late_targets.h"
 #include "oss/metrics.h"
 #include "process/lmdb_file.h"
@@ -47,7 +48,7 @@ struct Config {
   uint32_t diskTimeoutSeconds = 10;
   uint32_t spinMicroseconds = kSpinMicroseconds;
   std::string ioBackend = "auto";
-  bool acceptOlderCopy = false;
+  bool acceptOlderCopy = false, recomputeChecksums = false;
   std::vector<std::string> directories;
 };
 
@@ -55,6 +56,7 @@ struct Config {
 struct EarlierRuns {
   std::set<std::string> targets;  // that were opened, as named in Config::directories
   DiskWatch::Monitors monitors;
+  IndexRepairs repairs;
 };
 
 // They are shown in lists, between blanks.
@@ -114,6 +116,8 @@ void declare(ProgramOptions& options, Config& config) {
               checkIoBackend);
   options.add("accept-older-copy", config.acceptOlderCopy,
               "serve an older copy of a target; use this only if the newer copy is lost");
+  options.add("recompute-checksums", config.recomputeChecksums,
+              "accept the data of the objects that have lost their checksums with a damaged index");
   options.add("metrics-listen", config.metricsListen,
               "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",
               checkMetricsAddress);
@@ -130,7 +134,8 @@ void requireIndexOfObjects(const std::string& directory) {
   bool index = fs::exists(file, none) && fs::file_size(file, none) > 0;
   bool objects =
       fs::exists(directory + "/objects", none) && !fs::is_empty(directory + "/objects", none);
-  if (!index && objects)
+  // With that file, ObjectIndex knows that it has lost all records.
+  if (!index && objects && !readStartFile(directory + "/index"))
     throw std::runtime_error(file + " is missing or empty, but the target contains objects");
 }
 
@@ -171,10 +176,20 @@ std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock, boo
   ost->index = std::make_unique<ObjectIndex>(directory + "/index", note, bootOfMachine(), olderCopy,
                                              mapBytes);
   // The index and the objects of a copy may be from different times.
-  if (olderCopy && !ChainMarks::eraseAllCursors(*ost->index))
+  if ((olderCopy || ost->index->hasLostRecords()) && !ChainMarks::eraseAllCursors(*ost->index))
     throw std::runtime_error(directory + "/index: cannot erase the progress of resyncs");
   ost->unclean = ost->index->foundUnclean();
   return ost;
+}
+
+// The scan for dirty objects then reads them.
+void recomputeChecksums(Ost& ost) {
+  const auto count = ost.index->acceptUnverified();
+  if (!count || *count > 0) ost.unclean = true;
+  if (count)
+    spdlog::warn("{}: computing new checksums for {} objects", ost.name, *count);
+  else
+    spdlog::error("{}: cannot recompute checksums: {}", ost.name, strerror(count.errnoOrZero()));
 }
 
 // One failed disk must not take the other disks of its node down. Returns null if it is skipped.
@@ -193,19 +208,21 @@ std::unique_ptr<Ost> tryOpenOst(const TargetDevices& devices, const std::string&
 }
 
 std::vector<std::unique_ptr<Ost>> openOsts(const Config& config, const TargetDevices& devices,
-                                           std::vector<TargetLock>& locks,
-                                           std::set<std::string>& opened) {
+                                           std::vector<TargetLock>& locks, EarlierRuns& earlier) {
+  auto& opened = earlier.targets;
   const bool several = config.directories.size() > 1;
   std::vector<std::unique_ptr<Ost>> osts;
   const auto mapBytes = chooseIndexMapBytes(config, devices);
   for (size_t i = 0; i < config.directories.size(); ++i) {
     const auto& name = config.directories[i];
+    if (earlier.repairs.isRunning(devices.locate(name).directory)) continue;
     TargetLock lock;
     const bool olderCopy = config.acceptOlderCopy && !opened.contains(name);
     auto ost = several ? tryOpenOst(devices, name, lock, olderCopy, mapBytes[i])
                        : openOst(devices.directoryOf(name), lock, olderCopy, mapBytes[i]);
     if (!ost) continue;
-    opened.insert(name);
+    ost->mayRebuildIndex = !earlier.repairs.hasFailed(ost->directory);
+    if (opened.insert(name).second && config.recomputeChecksums) recomputeChecksums(*ost);
     for (const auto& other : osts) {
       if (other->target.fsname != ost->target.fsname)
         throw std::runtime_error(other->name + " and " + ost->name +
@@ -285,13 +302,27 @@ std::string describe(const std::vector<std::unique_ptr<Ost>>& osts, const DataPo
   return text;
 }
 
+// The other targets wait only for a rebuild that is quicker than a second restart.
+void rebuildDamagedIndexes(const std::vector<std::unique_ptr<Ost>>& osts,
+                           std::vector<TargetLock>& locks, IndexRepairs& repairs) {
+  using Clock = std::chrono::steady_clock;
+  bool servesOthers = false;
+  for (size_t i = 0; i < osts.size(); ++i) {
+    if (osts[i]->awaitsIndexRebuild())
+      repairs.start(*osts[i], std::move(locks[i]));
+    else
+      servesOthers = true;
+  }
+  repairs.collect(servesOthers ? Clock::now() + std::chrono::seconds(1) : Clock::time_point::max());
+}
+
 // Returns the exit status, or nothing if the server must start over to open its targets again.
 std::optional<int> serve(ServerProcess& process, const Config& config, TargetDevices& devices,
                          EarlierRuns& earlier) {
   const LateTargets late(config.directories, devices);
   std::vector<TargetLock> locks;
   const size_t openedBefore = earlier.targets.size();
-  auto osts = openOsts(config, devices, locks, earlier.targets);
+  auto osts = openOsts(config, devices, locks, earlier);
   const bool acceptOlderCopy = config.acceptOlderCopy && earlier.targets.size() > openedBefore;
   const auto keyring = std::make_shared<auth::Keyring>(
       auth::Keyring::Options{osts[0]->target.fsname, config.keyFile, auth::Keyring::Use::kServer});
@@ -340,10 +371,18 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
     spdlog::info("{} has appeared; restarting to serve it too", directory);
     return disks.untilNoneHangs(io.provider->getTimer()).then([&] { startOver = true; });
   });
+  auto rebuilt = earlier.repairs.untilOneEnds(io.provider->getTimer()).then([&] {
+    spdlog::info("the rebuild of an index has ended; restarting to serve its target too");
+    return disks.untilNoneHangs(io.provider->getTimer()).then([&] { startOver = true; });
+  });
+  appeared = appeared.exclusiveJoin(kj::mv(rebuilt));
   // A disk that keeps failing must not keep the other OSTs restarting.
   const auto reopenAfter = (openedBefore == 0 || osts.size() == 1 ? 0 : 60) * kj::SECONDS;
   auto recovered = disks.run(io.provider->getTimer(), reopenAfter).then([&] {
-    spdlog::warn("a disk works again after errors; restarting to reopen it");
+    if (std::ranges::any_of(osts, [](const auto& ost) { return ost->awaitsIndexRebuild(); }))
+      spdlog::warn("restarting to rebuild a damaged index");
+    else
+      spdlog::warn("a disk works again after errors; restarting to reopen it");
     startOver = true;
   });
   auto signalled = process.asksToStop(io.unixEventPort);
@@ -362,8 +401,10 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
   for (auto& ost : osts)
     if (!ost->unclean) ost->index->noteOrderlyStop();
   spdlog::info("stopped");
-  if (asked && startOver) return std::nullopt;
-  return asked ? 0 : 1;
+  if (!asked || !startOver) return asked ? 0 : 1;
+  workers.clear();
+  rebuildDamagedIndexes(osts, locks, earlier.repairs);
+  return std::nullopt;
 }
 
 int run(ServerProcess& process, Config config) {

@@ -158,8 +158,7 @@ void Disk::apply(const oss::IndexChange& change) {
   if (change.kind == Kind::kMarkDirty && !records.contains(change.object)) return;
   auto& stored = records[change.object];
   if (change.kind == Kind::kMarkDirty) {
-    stored.record.dirty = true;
-    stored.record.changed = change.record.changed;
+    stored.record.markDirty(change.record.changed);
   } else {
     stored.record = change.record;
   }
@@ -228,6 +227,35 @@ void Disk::cutPower() {
   if (world_.weakened == Rule::kOpenMarks)
     std::erase_if(marks, [](const auto& mark) { return isOfKind(mark.first, oss::Mark::kOpen); });
   changed = true;
+}
+
+void Disk::loseRecords(bool keepsObjectMarks) {
+  for (const auto& [object, name] : names_) {
+    if (!name.file || world_.chance(30)) continue;
+    records[object] = {.record = {.version = 1, .unverified = true}};
+    dirtyLists[object] = unprovenLists[object] = {};
+    if (name.file->cells > 0 && world_.chance(50))
+      name.file->values[world_.between(0, name.file->cells - 1)] = kRotten;
+  }
+  std::erase_if(marks, [&](const auto& mark) {
+    if (keepsObjectMarks && isOfKind(mark.first, oss::Mark::kObject)) return false;
+    return isOfKind(mark.first, oss::Mark::kCursor) || world_.chance(50);
+  });
+}
+
+Disk Disk::image() const {
+  Disk copy = *this;
+  for (auto& [object, name] : copy.names_)
+    name = {.file = name.file ? std::make_shared<File>(*name.file) : nullptr};
+  return copy;
+}
+
+void Disk::restore(Disk image) {
+  names_ = std::move(image.names_);
+  records = std::move(image.records);
+  dirtyLists = std::move(image.dirtyLists);
+  unprovenLists = std::move(image.unprovenLists);
+  marks = std::move(image.marks);
 }
 
 void Disk::wipe() {

@@ -89,6 +89,11 @@ class Disk {
   const char* beginRun();
   void cutPower();
   void wipe();
+  // As the rebuild of a damaged index leaves it.
+  void loseRecords(bool keepsObjectMarks);
+  // A copy that shares no file with this disk. All objects must be durable.
+  Disk image() const;
+  void restore(Disk image);
 
   uint64_t verifier;
   uint64_t lastRunVerifier = 0;

@@ -245,6 +245,7 @@ void Schedule::run() {
       cluster_.objects, [](const Object& object) { return object.rotted || object.unrepairable; });
   if (world_.failure.empty() && isIntact && world_.chance(30)) rotIndexOfAbsentMember();
   if (world_.failure.empty() && isIntact && world_.chance(30)) rotIndexOfLoneHead();
+  if (world_.failure.empty() && isIntact && world_.chance(40)) loseChanges();
   if (world_.tracing) traceState();
 }
 
@@ -376,6 +377,35 @@ void Schedule::rotIndexOfLoneHead() {
   if (world_.chance(30)) clients_.startChange(object, oss::PeerOp::kCut);
   advance(5 * cluster_.term);
   clients_.verify(object, head);
+  healAndVerify(object);
+}
+
+// A member returns with a rebuilt index, or from an image, and MDT0 knows that. No request may
+// fail.
+void Schedule::loseChanges() {
+  using enum oss::PeerOp;
+  Object& object = cluster_.objects.front();
+  const auto path = mdt_.row(object.chain).path();
+  Node& node = cluster_.nodes[path[world_.between(0, path.size() - 1)]];
+  const auto changeAndWait = [&](Duration longest) {
+    clients_.startChange(object, world_.oneOf({kWrite, kWrite, kPunch, kCut}));
+    advance(world_.upTo(longest));
+  };
+  Disk image = node.disk.image();
+  changeAndWait(10s);
+  faults_.crash(node, 1ms);
+  const bool isRestored = world_.chance(40);
+  world_.trace("FAULT: OST %u %s", node.ost, isRestored ? "is restored" : "rebuilds its index");
+  world_.count(Count::kCorruptRecords);
+  // A member that is replaced before its resync keeps the replicas that have no mark.
+  const bool mayMove = cluster_.rebuildAfterSeconds < 600 && cluster_.nodes.size() > path.size();
+  if (isRestored)
+    node.disk.restore(std::move(image));
+  else
+    node.disk.loseRecords(mayMove);
+  node.wiped = true;
+  for (uint32_t i = world_.between(0, 3); i > 0; --i) changeAndWait(cluster_.term);
+  advance(2 * cluster_.term);
   healAndVerify(object);
 }
 

@@ -40,6 +40,7 @@ class Schedule {
   void rebuildIntoReserve();
   void rotIndexOfAbsentMember();
   void rotIndexOfLoneHead();
+  void loseChanges();
   void healAndVerify(Object& object);
   void heal();
   void checkReplicas();

@@ -282,8 +282,10 @@ void ObjectIndex::disownUnsynced() {
   chain_sim::World::current().fail("the store reports lost writes, but no flush has failed");
 }
 
-ObjectIndex::Reader::Reader(ObjectIndex& index) : index_(index) {}
-ObjectIndex::Reader::~Reader() = default;
+// A simulated server cannot block.
+Status ObjectIndex::changeAndWait(std::vector<IndexChange> changes) {
+  return Errno(EOPNOTSUPP);
+}
 
 Result<ObjectIndex::Found> ObjectIndex::Reader::find(const ObjectId& object) {
   const auto& records = chain_sim::Server::current().node.disk.records;

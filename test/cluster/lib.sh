@@ -278,6 +278,13 @@ capture() {
 # expect WANTED COMMAND...: the command succeeds and prints exactly that.
 expect() { expect_status 0 "$@"; }
 
+# fails_with TEXT COMMAND...: the command fails, and its output contains the text.
+fails_with() {
+  local said
+  ! said=$("${@:2}" 2>&1) || fail "succeeded: ${*:2}"
+  [[ $said == *"$1"* ]] || fail "${*:2}: '$said' does not contain '$1'"
+}
+
 # expect_failure STATUS WANTED COMMAND...: the command exits with that status, which is not 0, and prints exactly that.
 expect_failure() {
   [[ $1 =~ ^[1-9][0-9]*$ ]] || fail "expect_failure: '$1' is not the exit status of a failure"

@@ -2,7 +2,7 @@
 #include <cstring>
 #include <set>
 
-#include "mds/state/store/lmdb_tree.h"
+#include "lmdb/lmdb_tree.h"
 #include "target.h"
 
 using namespace trainfs;
@@ -47,7 +47,7 @@ std::vector<std::string> fuzz::seeds() {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto file = fuzz::text(data, size);
   std::set<uint64_t> asked;
-  const mds::LmdbTree tree(file, kPageBytes, 0, [&](uint64_t page) {
+  const LmdbTree tree(file, kPageBytes, 0, [&](uint64_t page) {
     require(page < size / kPageBytes);
     asked.insert(page);
     return true;
@@ -57,6 +57,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     require(asked.contains((bytes.data() - file.data()) / kPageBytes));
     require(asked.contains((&bytes.back() - file.data()) / kPageBytes));
   };
+  std::string last;
+  tree.salvage({.intact =
+                    [&](std::string_view key, std::string_view value) {
+                      requireAsked(value);
+                      require(key > last);
+                      last = key;
+                    },
+                .lost = [&](const LmdbTree::KeyRange& keys) { require(keys.first >= last); }});
   for (const char* from : {"", "b", "n", "z"}) {
     try {
       if (const auto value = tree.get(from)) requireAsked(*value);
@@ -66,11 +74,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         requireAsked(value);
         return --left != 0;
       });
-      mds::LmdbTree::Shrinkage shrinkage;
+      LmdbTree::Shrinkage shrinkage;
       tree.touchForChange(from, true, shrinkage);
+      tree.touchForErase(from);
       std::set<uint64_t> entered;
       tree.visitPages([&](uint64_t page) { return entered.insert(page).second; });
-    } catch (const mds::CorruptPage&) {
+    } catch (const CorruptPage&) {
       continue;
     }
   }

@@ -2,9 +2,9 @@
 #include <kj/exception.h>
 #include <xxhash.h>
 
+#include "lmdb/page_checksums.h"
 #include "mds/replica/log/identity_file.h"
 #include "mds/replica/log/replica_marks.h"
-#include "mds/state/store/page_sums.h"
 #include "target.h"
 #include "trainfs/base/codec.h"
 
@@ -15,8 +15,8 @@ namespace {
 
 void check(std::string_view bytes) {
   if (const auto group = decodeReplicaGroup(bytes)) fuzz::require(!group->members.empty());
-  if (const auto header = decodePageSumsHeader(bytes))
-    fuzz::require(encodePageSumsHeader(*header) == bytes);
+  if (const auto header = decodePageChecksumsHeader(bytes))
+    fuzz::require(encodePageChecksumsHeader(*header) == bytes);
   std::optional<IdentityRecord> record;
   try {
     record = decodeIdentityRecord(bytes, "identity");
@@ -36,7 +36,7 @@ std::vector<std::string> fuzz::seeds() {
                                           .forcedIn = 5});
   return {encodeIdentityRecord({}), full, full.substr(0, full.size() - sizeof(uint64_t)),
           encodeReplicaGroup({7, {{.id = 1, .address = "a:1"}}}),
-          encodePageSumsHeader({{1, 2}, {3, 4}})};
+          encodePageChecksumsHeader({{1, 2}, {3, 4}})};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

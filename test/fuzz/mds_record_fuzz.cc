@@ -148,6 +148,7 @@ void decodeAs(uint8_t kind, std::string_view bytes) {
     case 3:
       return roundTrip(bytes, [](auto bytes) { return decodeSession({2}, bytes); }, encodeSession);
     case 4:
+      roundTrip(bytes, decodeOstCommits, encodeOstCommits);
       return roundTrip(bytes, decodeOst, encodeOst);
     case 5:
       return roundTrip(

@@ -23,7 +23,7 @@ fuzz_targets = {
     include_directories: include_directories('../../tools'))],
   'consensus': mds_core_dep,
   'map_update': [rpc, base],
-  'lmdb_tree': mds_core_dep,
+  'lmdb_tree': [lmdb_file, base],
   'mds_checkpoint': mds_core_dep,
   'mds_identity': mds_core_dep,
   'mds_log': mds_core_dep,

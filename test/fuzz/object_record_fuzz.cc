@@ -2,6 +2,7 @@
 #include "oss/store/object_record.h"
 #include "oss/control/scrub_record.h"
 #include "oss/store/affiliation.h"
+#include "oss/store/index/start_file.h"
 #include "oss/store/log/mark_log.h"
 #include "target.h"
 #include "trainfs/base/codec.h"
@@ -40,6 +41,7 @@ std::vector<std::string> fuzz::seeds() {
           encodeStart({.accepted = 7, .current = 8}),
           encodeIdentity({.uuid = "0f8fad5b", .generations = {{0, 1}, {3, 2}}}),
           encodeMarkRecord({.number = 3, .keys = {"one", "two"}})->substr(0, 25),
+          encodeKnownStarts({{0, {{1, 2}, 3}}, {4, {}}}),
           scrub,
           scrub.substr(0, scrub.size() - sizeof(uint64_t)),
           objectIdHex({InodeId{5}, 1, 2, 3})};
@@ -59,6 +61,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   auto sealed = std::string(bytes) + Writer().put(blockSum(data, size)).take();
   for (std::string_view input : {std::string_view(bytes), std::string_view(sealed)})
     if (auto scrub = decodeScrubRecord(input)) require(encodeScrubRecord(*scrub) == input);
+  if (auto starts = decodeKnownStarts(sealed)) require(encodeKnownStarts(*starts) == sealed);
   auto logged = std::string(bytes);
   logged.resize(kMarkRecordBytes - sizeof(uint64_t));
   logged += Writer().put(blockSum(logged.data(), logged.size())).take();

@@ -301,6 +301,7 @@ Found look(const std::string& directory) {
   Found found;
   auto ofMdt = placesOf(Target::Kind::kMdt), ofOst = placesOf(Target::Kind::kOst);
   ofMdt.insert(ofMdt.end(), {"mdt.copy", "mdt.new"});  // another replica's, not finished
+  ofOst.emplace_back("set-aside");
   auto among = [](auto& names, auto& name) {
     return std::find(names.begin(), names.end(), name) != names.end();
   };

@@ -48,7 +48,10 @@ inline constexpr FeatureLevel kLevelScale = 12;
 // Directories can be linked to S3 buckets, and files can be released.
 inline constexpr FeatureLevel kLevelBuckets = 13;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelBuckets;
+// Each MDT stores how far the index of each OST has got, and so recognizes a restored disk image.
+inline constexpr FeatureLevel kLevelOstCommits = 14;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelOstCommits;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

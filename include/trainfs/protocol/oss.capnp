@@ -31,6 +31,10 @@ struct OstRegistration {
   chains @14 :List(UInt32);  # to MDT0: the chains of which the OST stores objects, at most `chainsPerOstMax`
   addresses @15 :List(Text); # further hosts with the same data ports; see Ost in mds.capnp. The MDS does not store them.
   knownRows @16 :List(Data); # to MDT0: the last rows that the OST has got. Only a recovered MDT0 looks at them.
+  resumedAt @17 :UInt64;
+  # OstStats.commits as far as this disk got under `acceptedStart`; 0: unknown. If a renewal has reported more, the disk has gone
+  # back. ESTALE: single copies may have changed since. Otherwise EUCLEAN from MDT0: register again with `lostRecords`.
+  lostRecords @18 :Bool;     # to MDT0: all replicas need a resync, and no cursor is left. Programs below level 14 ignore it.
 }
 
 const chainsPerOstMax :UInt32 = 65536;
@@ -118,6 +122,8 @@ struct OstStats {
   resyncs @6 :List(ResyncProgress); # to MDT0 only
   scrub @7 :ScrubStatus;            # likewise
   diskFault @8 :Text;               # not empty: why the OST accepts no changes; it still answers reads
+  commits @9 :UInt64;               # the number of the last durable transaction of the index; 0: not reported
+  singleCopiesChangedAt @10 :UInt64;  # `commits` after the last change of a single copy since the start; 0: none
 }
 
 struct ConnectionStats {
@@ -227,8 +233,9 @@ interface OssControl {
   # `destroy`, `stat` and `truncate` take a replicated chain and its epoch, or 0 for objects with one copy. With a chain the OST
   # must be its head in that epoch, and acts on all members; otherwise, or if the chain cannot take changes now, the call throws.
 
-  destroy @0 (objects :List(Data), chain :UInt32, epoch :UInt32) -> ();
+  destroy @0 (objects :List(Data), chain :UInt32, epoch :UInt32, setAside :Bool) -> ();
   # 16-byte object ids. Answered when they are durably gone; missing ones are fine.
+  # setAside: this OST keeps their files for a time. Programs below level 14 ignore it.
 
   stat @1 (objects :List(Data), chain :UInt32, epoch :UInt32) -> (results :List(ObjectStat));
   # Without a chain it also describes this OST's own replica of a replicated object.

@@ -109,6 +109,7 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<> settleInBackground(Self self, ObjectId object);
   Task<Status> settle(ObjectId object);
   Task<Status> settleEqual(ObjectId object, std::vector<size_t>& differing);
+  Task<Status> yieldToMajority(ObjectId object);
   Task<> endDoubt(Self self, ObjectId object);
 
   // -- head_vote.cc --

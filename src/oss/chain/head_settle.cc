@@ -45,6 +45,9 @@ void Head::doubt(const ObjectId& object) {
 }
 
 void Head::tick() {
+  const auto isDoubtful = [](const auto& open) { return open.second.doubtful; };
+  if (peered_ && member_.reliesOnDisk(epoch_->row.id) && std::ranges::none_of(open_, isDoubtful))
+    member_.noteCompared(epoch_->row.id);
   idleUpTo_ = std::chrono::steady_clock::now() - member_.limits.settleAfter;
   startSettling();
 }
@@ -134,6 +137,23 @@ Task<Status> Head::settleEqual(ObjectId object, std::vector<size_t>& differing) 
   co_return Done{};
 }
 
+// After a crash, a file that the disk has cut or rolled back looks like a change that was in
+// flight. Every serving member has all acknowledged changes, so the head loses nothing if it
+// resigns.
+Task<Status> Head::yieldToMajority(ObjectId object) {
+  if (!member_.reliesOnDisk(epoch_->row.id) || epoch_->serving < 3) co_return Done{};
+  const PeerRequest digest{.op = PeerOp::kDigest, .flags = kPeerReconciles, .object = object};
+  const auto replies = co_await askFirst(epoch_->serving, digest);
+  if (epoch_->ended) co_return Errno(ESTALE);
+  if (!isOutvoted(replies)) co_return Done{};
+  spdlog::warn(
+      "{}: chain {}: object {} differs from the other copies after a crash; leaving the "
+      "chain to be resynced",
+      member_.name, chainName(epoch_->row.id), objectIdHex(object));
+  member_.board.resign(*epoch_);
+  co_return Errno(ESTALE);
+}
+
 // Makes the serving members equal to the head, durably. The syncing ones are left to the resync.
 Task<> Head::endDoubt(Self self, ObjectId object) {
   open_.at(object).reconciling = true;
@@ -151,6 +171,7 @@ Task<> Head::endDoubt(Self self, ObjectId object) {
       status = Errno(co_await member_.giveUp(*epoch_, object, status.error().code()));
   }
   if (epoch_->ended) status = Errno(ESTALE);
+  if (status) status = co_await yieldToMajority(object);
   for (size_t position = 1; status && position < epoch_->serving; ++position) {
     Copy copy{.object = object, .position = position};
     status = co_await reconcile(copy);

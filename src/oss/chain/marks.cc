@@ -3,11 +3,10 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <future>
-#include <memory>
 #include <string>
 #include <utility>
 
+#include "oss/store/index/index_keys.h"
 #include "trainfs/base/codec.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -16,8 +15,6 @@ namespace trainfs::oss {
 
 namespace {
 
-// No inode number starts with these bytes.
-constexpr std::string_view kMarkPrefix = "\xff\xff";
 constexpr size_t kMarkKeyBytes = kMarkPrefix.size() + sizeof(uint32_t) + 1 + kObjectIdBytes;
 
 std::string chainKey(uint32_t chain) {
@@ -204,7 +201,7 @@ Task<Status> ChainMarks::eraseCursors(ChainId chain) {
   co_return co_await commit(std::move(change));
 }
 
-Status ChainMarks::eraseAllCursors(ObjectIndex& index) {
+Result<IndexChange> ChainMarks::erasureOfAllCursors(ObjectIndex& index) {
   ObjectIndex::Reader reader(index);
   const auto all = chains(reader);
   if (!all) return all.error();
@@ -214,12 +211,12 @@ Status ChainMarks::eraseAllCursors(ObjectIndex& index) {
     if (!keys) return keys.error();
     change.eraseKeys.insert(change.eraseKeys.end(), keys->begin(), keys->end());
   }
-  if (change.eraseKeys.empty()) return Done{};
-  const auto outcome = std::make_shared<std::promise<int>>();
-  auto committed = outcome->get_future();
-  index.change(std::move(change), [outcome](int error) { outcome->set_value(error); });
-  if (const int error = committed.get()) return Errno(error);
-  return Done{};
+  return change;
+}
+
+Status ChainMarks::eraseAllCursors(ObjectIndex& index) {
+  const auto change = erasureOfAllCursors(index);
+  return change ? index.changeAndWait({*change}) : Status(change.error());
 }
 
 Task<Status> ChainMarks::noteServed(ChainId chain, uint64_t chainVerifier) {

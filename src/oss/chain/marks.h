@@ -74,6 +74,7 @@ class ChainMarks {
   Task<Status> eraseCursors(ChainId chain);
   // Of all chains. It blocks, so it must not run on a data worker.
   static Status eraseAllCursors(ObjectIndex& index);
+  static Result<IndexChange> erasureOfAllCursors(ObjectIndex& index);
 
   // The chains with marks of any kind.
   static Result<std::vector<ChainId>> chains(ObjectIndex::Reader& reader);

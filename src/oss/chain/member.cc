@@ -268,6 +268,11 @@ Task<PeerReply> Member::applyCursor(ChainEpoch& epoch, const PeerRequest& reques
 
 Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request) {
   if (concernsCursor(request.op)) co_return co_await applyCursor(epoch, request);
+  // The resync compares all its blocks before this member serves. If this fails, so does the
+  // request.
+  if (!epoch.serves() && request.op != PeerOp::kList &&
+      epoch.row.find(epoch.path[epoch.position])->isNew)
+    (void)co_await store.acceptUnverified(request.object);
   PeerReply reply;
   Status status = Done{};
   if (mayRepeat(request.op)) {
@@ -311,6 +316,7 @@ bool Member::maySkip(const ChainEpoch& epoch, const PeerRequest& request) {
 
 Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {
   const ObjectId object = request.object;
+  if (!epoch.isHead()) noteCompared(epoch.row.id);
   if (request.op == PeerOp::kFinish) co_return co_await finish(epoch, request);
   if (request.op == PeerOp::kDiscard) co_return Errno(EBADMSG);
   if (request.op == PeerOp::kSettle) co_return co_await settle(epoch, object, kSettleCommitWait);

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "oss/chain/marks.h"
@@ -120,6 +121,12 @@ class Member : public MemberContext {
   };
   TargetShare& shareOf(uint32_t ost) { return targets_.try_emplace(ost, reactor).first->second; }
 
+  // Since a crash, its open objects of the chain have not been compared with other copies.
+  bool reliesOnDisk(ChainId chain) const {
+    return index.foundUnclean() && !comparedChains_.contains(chain);
+  }
+  void noteCompared(ChainId chain) { comparedChains_.insert(chain); }
+
  private:
   using Instant = std::chrono::steady_clock::time_point;
   enum class Restored : uint8_t {
@@ -152,6 +159,7 @@ class Member : public MemberContext {
   std::map<uint32_t, TargetShare> targets_;  // by OST
   // The epoch in which this OST has marked a replica with a size conflict open, and resigned.
   std::map<ObjectId, uint32_t> awaitingResync_;
+  std::set<ChainId> comparedChains_;
   uint32_t tasks_ = 0;
   uint64_t roomBytes_ = 0, writtenSinceRoom_ = 0;
   uint64_t reserveGapBytes_ = 0;  // between the two reserves

@@ -271,12 +271,13 @@ Task<Status> Replicas::eraseCursors(ChainEpoch& epoch) {
 }
 
 // A corrupt mark of a former chain can name the replica of another chain.
-bool Replicas::isInUse(const ObjectId& object) {
-  return std::ranges::any_of(member_.board.epochs(), [&](const ChainEpochPtr& epoch) {
-    if (epoch->isFormer) return false;
-    const auto has = member_.marks.has(Mark::kObject, epoch->row.id, object);
-    return has && *has;
-  });
+Result<bool> Replicas::isInUse(const ObjectId& object) {
+  for (const auto& epoch : member_.board.epochs()) {
+    if (epoch->isFormer) continue;
+    if (auto has = member_.marks.has(Mark::kObject, epoch->row.id, object); !has || *has)
+      return has;
+  }
+  return false;
 }
 
 Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after) {
@@ -289,7 +290,9 @@ Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<Obj
     Permits parallel(member_.reactor, kDestroyingMax);
     for (const auto& object : page->objects) {
       if (epoch.ended) break;
-      if (isInUse(object)) continue;
+      const auto isUsed = isInUse(object);
+      if (!isUsed) status = isUsed.error();
+      if (!isUsed || *isUsed) continue;
       co_await parallel.acquire();
       spawn(destroyReplica(object, status, parallel));
     }

@@ -115,7 +115,7 @@ class Replicas {
                                         FileRange range, Read read);
   Task<> cleanUp(ChainEpochPtr epoch, bool isFormer);
   Task<Status> eraseCursors(ChainEpoch& epoch);
-  bool isInUse(const ObjectId& object);
+  Result<bool> isInUse(const ObjectId& object);
   Task<Status> erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after);
   Task<> destroyReplica(ObjectId object, Status& status, Permits& parallel);
 

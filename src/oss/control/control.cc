@@ -8,6 +8,7 @@
 
 #include "auth/rpc_link.h"
 #include "auth/rpc_stream.h"
+#include "oss/chain/marks.h"
 #include "oss/control/control_rpc.h"
 #include "protocol/hello.h"
 #include "trainfs/base/exception_words.h"
@@ -83,6 +84,10 @@ void recordAcceptance(Ost& ost, uint16_t mdt, const FileSystemId& identity) {
   for (const auto& wrong : {ost.affiliation.remember(mdt, identity.uuid, identity.generation),
                             ost.affiliation.stopDisplacing()})
     if (!wrong.empty()) spdlog::error("{}: cannot record the registration: {}", ost.name, wrong);
+}
+
+bool mustReportLostRecords(ObjectIndex& index, uint16_t mdt) {
+  return mdt == 0 && index.hasLostRecords() && !index.accepted(0);
 }
 
 std::string hostOf(const std::string& node) {
@@ -282,6 +287,7 @@ kj::Promise<void> Control::greet(Link& link, rpc::Mds::Client mds) {
   KJ_REQUIRE(hello.getMdtIndex() == link.mdt, "the MDS serves a different MDT",
              hello.getMdtIndex());
   link.identity = decodeFileSystemId(hello.getIdentity());
+  link.highestLevel = hello.getHighestLevel();
   if (const auto reason = whyStranger(link.identity, link.mdt); !reason.empty()) {
     logStranger(link, reason);
     kj::throwFatalException(
@@ -438,6 +444,8 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   const bool hasServed = own.mdt == 0 && index.start(0).accepted != 0;
   if (known.uuid.empty() && hasServed && offered.unused && !config_.acceptOlderCopy)
     reason = "the server belongs to another file system of the same name: it has never had an OST";
+  if (mustReportLostRecords(index, own.mdt) && links_.at(0).highestLevel < kLevelOstCommits)
+    reason = "the index has lost records, and that release cannot resync them; upgrade the MDS";
   if (!reason.empty()) {
     if (std::exchange(own.refusal, reason) != reason)
       spdlog::error("{}: refusing the MDS{} at {}: {}", ost.name, ofMdt(own.mdt),
@@ -453,6 +461,14 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
     if (index.accepted(own.mdt)) break;
     response = co_await offerStart(own, mds, host, sent);
   }
+  if (response.getError() == EUCLEAN) {
+    spdlog::warn("{}: {}", ost.name, response.getMessage().cStr());
+    const auto erasure = ChainMarks::erasureOfAllCursors(index);
+    KJ_REQUIRE(erasure.ok(), "cannot read the object index");
+    co_await durably([&](auto done) { index.change(*erasure, std::move(done)); });
+    own.hasGoneBack = true;
+    co_return EBUSY;
+  }
   if (response.getError() != 0) {
     noteRefusal(own, response.getError(), response.getMessage().cStr());
     co_return response.getError();
@@ -463,6 +479,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   own.termMilliseconds = response.getTermMilliseconds();
   own.numberAtMds = response.getRegistration();
   own.refusal.clear();
+  own.hasGoneBack = false;
   if (own.mdt == 0) ost.chainVersion = response.getChainVersion();
   links_.at(own.mdt).checks->clearCache();
   ost.grantEras[own.mdt].registered(response.getGrantEra());
@@ -502,6 +519,8 @@ kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rp
   registration.setStart(ost.index->start(own.mdt).current);
   registration.setAcceptedStart(ost.index->start(own.mdt).accepted);
   registration.setOlderCopy(config_.acceptOlderCopy);
+  registration.setResumedAt(ost.index->resumedAt(own.mdt));
+  registration.setLostRecords(own.hasGoneBack || mustReportLostRecords(*ost.index, own.mdt));
   registration.setNode(config_.node.c_str());
   registration.setRack(config_.rack.c_str());
   registration.setServer(serverId_);
@@ -574,6 +593,9 @@ bool Control::fillStats(const Registration& own, rpc::OstStats::Builder stats) {
     return false;
   }
   encodeSpace(*space, stats);
+  const auto progress = ost.index->reportProgress();
+  stats.setCommits(progress.commits);
+  stats.setSingleCopiesChangedAt(progress.singleCopiesChangedAt);
   if (ost.disk.failed) stats.setDiskFault(ost.disk.fault.c_str());
   encodeConnections(connectionStats(workers_), stats.initConnections());
   if (own.mdt == 0) agents_[own.number]->fillStats(stats);

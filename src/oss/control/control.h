@@ -84,6 +84,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
     std::optional<rpc::OstLease::Client> client;  // none: not registered
     uint32_t termMilliseconds = 0;
     uint64_t numberAtMds = 0;  // of this registration
+    bool hasGoneBack = false;  // the MDS has said so, and has not accepted the OST since
     std::string refusal;  // the last one that was logged
     // The last write of the start record. It continues when the connection is lost.
     kj::ForkedPromise<void> indexWrite = kj::Promise<void>(kj::READY_NOW).fork();
@@ -100,6 +101,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
     bool authenticated = false;        // this connection has a key
     std::string denial;                // why the MDS denies access, as last logged
     FileSystemId identity;             // of the server of this connection
+    uint32_t highestLevel = 0;         // likewise
     std::optional<kj::TimePoint> strangerLogged;  // when a server was last refused in the log
     size_t offers = 0;                 // registerOst calls in flight
     std::vector<Registration> osts;    // by number

@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "oss/control/set_aside.h"
 #include "oss/store/object_list.h"
 #include "process/host_counters.h"
 #include "trainfs/base/logging.h"
@@ -79,6 +80,15 @@ Task<bool> fenceOn(DataWorker& worker, std::shared_ptr<const FencedEpochs> sessi
   co_return true;
 }
 
+Task<int> setAsideOn(DataWorker& worker, uint32_t ost, std::vector<ObjectId> objects) {
+  using namespace std::chrono;
+  std::vector<std::string> files;
+  for (const auto& object : objects) files.push_back(worker.store(ost).pathOf(object));
+  return worker.store(ost).disk().call([target = worker.ost(ost).directory, files] {
+    return setAside(target, files, floor<seconds>(system_clock::now()));
+  });
+}
+
 using Chain = std::optional<ChainRef>;
 
 template <typename Params>
@@ -129,6 +139,10 @@ class OssControlServer final : public rpc::OssControl::Server {
       byWorker[workerOf(object, workers_.size())].push_back(object);
     auto chain = chainIn(context.getParams());
     auto admission = lease_.admission();
+    if (context.getParams().getSetAside()) {
+      for (int error : co_await runOnAll<int>(&setAsideOn, byWorker))
+        KJ_REQUIRE(error == 0, "some objects could not be set aside", strerror(error));
+    }
     for (auto& part : co_await runOnAll<Status>(&DataWorker::destroy, byWorker, chain, admission))
       KJ_REQUIRE(part.ok(), "some objects could not be destroyed", strerror(part.errnoOrZero()));
   }

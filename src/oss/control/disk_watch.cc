@@ -18,7 +18,7 @@ constexpr uint32_t kPollsBeforeReopening = std::chrono::seconds(4) / DiskMonitor
 
 DiskWatch::DiskWatch(std::span<const std::unique_ptr<Ost>> osts, Workers workers,
                      Monitors& monitors, std::chrono::seconds timeout)
-    : workers_(workers) {
+    : osts_(osts), workers_(workers) {
   if (timeout.count() == 0) return;
   std::erase_if(monitors, [&](const auto& monitor) {
     return std::ranges::none_of(osts,
@@ -47,9 +47,10 @@ void DiskWatch::examine(Disk& disk) {
   disk.verdict = disk.monitor.poll(disk.ost.disk.flushes);
   const bool hadErrors = disk.verdict.returnsErrors || disk.ost.index->givenUp();
   if (hadErrors && !std::exchange(disk.needsReopening, true)) disk.ost.index->distrustPageCache();
-  disk.passedPolls = disk.needsReopening && disk.verdict.fault.empty() ? disk.passedPolls + 1 : 0;
+  const bool mustReopen = disk.needsReopening || disk.ost.awaitsIndexRebuild();
+  disk.passedPolls = mustReopen && disk.verdict.fault.empty() ? disk.passedPolls + 1 : 0;
   // An older MDT0 never asks for this, and admits the OST again. A chain's only server stays.
-  if (disk.needsReopening)
+  if (mustReopen)
     for (const auto& epoch : disk.ost.chains.epochs()) disk.ost.chains.resign(*epoch);
 }
 
@@ -64,6 +65,9 @@ void DiskWatch::poll() {
       publish(ost, ost.directory + ": " + disk.verdict.fault, blocked || !disk.verdict.readable);
     else if (blocked)
       publish(ost, std::string(kBlockedByOtherDisk) + hung->ost.name, true);
+    else if (ost.awaitsIndexRebuild())
+      publish(ost, ost.directory + ": its index is damaged, and its server will rebuild it",
+              ost.disk.withdrawn);
     else if (disk.needsReopening)
       publish(ost, ost.directory + ": it has returned errors, and its server must reopen it",
               ost.disk.withdrawn);
@@ -85,6 +89,8 @@ bool DiskWatch::areWorkersBlocked() {
 
 // A hung disk could not be closed, and a read-only one could not be opened again.
 bool DiskWatch::shouldReopen() const {
+  if (disks_.empty())  // they are not tested
+    return std::ranges::any_of(osts_, [](const auto& ost) { return ost->awaitsIndexRebuild(); });
   const auto hasRecovered = [](const Disk& disk) {
     return disk.passedPolls >= kPollsBeforeReopening;
   };

@@ -49,6 +49,7 @@ class DiskWatch {
   bool areWorkersBlocked();
   bool shouldReopen() const;
 
+  const std::span<const std::unique_ptr<Ost>> osts_;
   const Workers workers_;
   std::vector<Disk> disks_;
   std::weak_ptr<bool> ping_;  // expires when all workers have answered

@@ -212,10 +212,20 @@ bool ScrubPass::awaitRetry(std::optional<ChainId> chain, Clock::time_point& dead
 }
 
 // Without MDT0's lease, the OST neither knows its chains nor can repair. Nor can it on a failed
-// disk. Returns whether it waited.
+// disk. A replica that has lost its mark would pass for a single copy until its resync. Returns
+// whether it waited.
 bool ScrubPass::awaitLease() {
+  const auto isNewMember = [&](const ChainEpochPtr& epoch) {
+    const ChainMember* member = epoch->row.find(ost_.target.index);
+    return member != nullptr && member->isNew;
+  };
+  const auto mustWait = [&] {
+    return !ost_.leases[0].holds() || ost_.disk.failed || ost_.awaitsIndexRebuild() ||
+           (ost_.index->hasLostRecords() && Clock::now() < resyncDeadline_ &&
+            std::ranges::any_of(ost_.chains.epochs(), isNewMember));
+  };
   bool waited = false;
-  for (; !ost_.leases[0].holds() || ost_.disk.failed; waited = true) pause(kPoll);
+  for (; mustWait(); waited = true) pause(kPoll);
   return waited;
 }
 

@@ -62,6 +62,7 @@ class ScrubPass {
   const Owner owner_;
   const std::stop_token stop_;
   const std::shared_ptr<ScrubBuffer> buffer_ = std::make_shared<ScrubBuffer>();
+  const Clock::time_point resyncDeadline_ = Clock::now() + std::chrono::days(1);
   Clock::time_point paidUntil_ = Clock::now();
   std::set<ChainId> stalled_;  // a wait for them has timed out, and nothing has succeeded since
   uint64_t uncompared_ = 0;

@@ -42,9 +42,15 @@ ScrubStatus Scrubber::status() const {
 }
 
 void Scrubber::run(const std::stop_token& stop) {
+  // The pass reports the single copies that have lost their checksums.
+  if (ost_.index->hasLostRecords()) {
+    const MutexLock lock(mutex_);
+    beginPass();
+  }
   while (!stop.stop_requested()) {
     const bool due = awaitPass(stop);
     if (due || Clock::now() >= nextSave_) save();
+    upkeep_.step();
     if (!due) continue;
     try {
       runPass(stop);
@@ -105,6 +111,7 @@ void Scrubber::progress(const ScrubRecord& now) {
     record_.nextBlock = now.nextBlock;
   }
   if (Clock::now() >= nextSave_) save();
+  upkeep_.step();
 }
 
 ScrubStatus Scrubber::finish() {

@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "oss/control/scrub_record.h"
+#include "oss/control/upkeep.h"
 #include "oss/data/data_worker.h"
 #include "trainfs/base/mutex.h"
 #include "trainfs/protocol/cluster_config.h"
@@ -57,6 +58,7 @@ class Scrubber {
   std::atomic<uint64_t> bytesPerSecond_{kScrubRateDefault * kMiB};
 
   // Of the scrubber's thread.
+  Upkeep upkeep_{ost_};
   ScrubRecord saved_;
   Clock::time_point nextSave_;
   bool saveFailed_ = false;

@@ -299,6 +299,7 @@ Task<std::vector<Status>> DataWorker::truncate(uint32_t ost, std::vector<Cut> cu
                     permits, outcomes[i]));
   }
   for (uint32_t i = 0; i < kChangingMax; ++i) co_await permits.acquire();
+  if (!chain) stores_[ost]->noteSingleCopyChanged();
   co_return outcomes;
 }
 

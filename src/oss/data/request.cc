@@ -391,6 +391,7 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
     co_await runClone(store, replicas, space, request, outcomes[0]);
   else
     co_await runAll(reactor, runs);
+  if (request.isChange() && !isForReplica(request.header)) store.noteSingleCopyChanged();
   auto ended = std::chrono::steady_clock::now();
   request.stored = ended - begun;
   // The reply repeats it.

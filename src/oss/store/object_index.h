@@ -1,6 +1,6 @@
 // What an OST knows about its objects: size, version, whether the sums are to be trusted, and the
 // sums; and what it can promise about writes that were not synced. An LMDB environment in
-// DIR/index; format: docs/formats/ost.md. The only file with <lmdb.h>.
+// DIR/index; format: docs/formats/ost.md.
 //
 // One writer thread takes batches of changes from a CommitQueue, and makes each durable with one
 // transaction or one record of the MarkLog.
@@ -20,16 +20,17 @@
 #include <vector>
 
 #include "oss/store/index/commit_queue.h"
+#include "oss/store/index/start_file.h"
 #include "oss/store/log/mark_log.h"
 #include "oss/store/object_record.h"
 #include "oss/store/verifier_note.h"
 #include "trainfs/result.h"
 #include "trainfs/types.h"
 
-struct MDB_env;
-struct MDB_txn;
-
 namespace trainfs::oss {
+
+class IndexDatabase;
+class IndexTransaction;
 
 // Names this run of the machine; another after each start of it.
 uint64_t bootOfMachine();
@@ -41,6 +42,7 @@ class ObjectIndex {
   // `note`: the file of a VerifierNote. Throws std::runtime_error that says what is wrong, and
   // where. `olderCopy`: the target may lack synced data too, so it gets a new verifier.
   // `mapBytes`: a change that would make the index larger fails with ENOSPC.
+  // It rebuilds an index that is too damaged to open.
   ObjectIndex(const std::string& directory, const std::string& note,
               uint64_t boot = bootOfMachine(), bool olderCopy = false,
               uint64_t mapBytes = kUsualMapBytes);
@@ -51,10 +53,33 @@ class ObjectIndex {
   // of what went wrong: then nothing was changed.
   using Done = CommitQueue::Done;
   void change(IndexChange change, Done done);
+  // Blocks until all are done, and returns the first error.
+  Status changeAndWait(std::vector<IndexChange> changes);
   // Any thread. Programs below kLevelWriteBehind would miss what is only in the log after a crash.
   void allowLog(bool allowed) { queue_.allowLog(allowed); }
   // Transactions since the index was opened.
   uint64_t commits() const { return commits_; }
+
+  // ---- for the MDS, which recognizes a disk that has gone back; see OstStats in oss.capnp ----
+  uint64_t resumedAt(uint16_t mdt);
+  void noteSingleCopyChanged() { singleCopiesChanged_ = true; }
+  struct Progress {
+    uint64_t commits = 0, singleCopiesChangedAt = 0;
+  };
+  // For one thread. If marks are only in the log, it starts a commit, which the next call reports.
+  Progress reportProgress();
+
+  // ---- damage ----
+  // What has needed a damaged page has failed with EIO.
+  bool isDamaged() const { return isDamaged_; }
+  std::string damage();
+  uint64_t mapBytes() const;
+  // A rebuild has lost records, and MDT0 did not know that when the index was opened.
+  bool hasLostRecords() const { return hasLostRecords_; }
+  // See IndexDatabase::scrub(). It also ends at a damaged page.
+  std::optional<std::string> scrub(const std::string& from, size_t bytes);
+  // Before the first change. Makes all unverified records dirty, and returns their number.
+  Result<uint64_t> acceptUnverified();
 
   // Stands for the memory that unsynced writes are in. A write that was made under another one may
   // be lost. It outlives this process, as the page cache does, but the machine's run only if it was
@@ -90,11 +115,14 @@ class ObjectIndex {
   // Belongs to one thread; goes before the index.
   class Reader {
    public:
-    explicit Reader(ObjectIndex& index);
-    ~Reader();
+    explicit Reader(ObjectIndex& index) : index_(index) {}
     Reader(const Reader&) = delete;
     // ENOENT: no record. EIO: not readable, logged.
     Result<Found> find(const ObjectId& object);
+    bool isUnverified(const ObjectId& object) {
+      const auto found = find(object);
+      return found && found->record.unverified;
+    }
     // Sums of a chunk other than the first; none: zero blocks.
     Result<std::vector<uint64_t>> sums(const ObjectId& object, uint64_t chunk);
     // The first chunk from `chunk` (not 0) on that has sums; ~0: none.
@@ -107,51 +135,43 @@ class ObjectIndex {
 
    private:
     ObjectIndex& index_;
-    MDB_txn* transaction_ = nullptr;
   };
 
  private:
   using Waiting = CommitQueue::Entry;
-  // Kept free for the index, so that a full disk can still be told what was deleted.
-  static constexpr uint64_t kReserveBytes = 8 * kMiB;
 
-  void open(uint64_t boot, bool olderCopy, uint64_t mapBytes);
-  void checkFormat(MDB_txn* transaction);
-  StoredRun loadRun(MDB_txn* transaction);
-  int storeRun(MDB_txn* transaction, const StoredRun& run);
-  int applyRun(MDB_txn* transaction, const IndexChange& change);
-  void loadStarts(MDB_txn* transaction);
-  int storeStart(MDB_txn* transaction, uint16_t mdt, const StoredStart& start);
+  // Returns the damage that prevents it, or an empty string.
+  std::string tryOpen(uint64_t boot, bool olderCopy, uint64_t mapBytes);
+  void beginRun(uint64_t boot, bool olderCopy);
+  void checkFormat(IndexTransaction& transaction);
+  void beginStarts(IndexTransaction& transaction);
+  void saveStarts();
   void storeNext(uint16_t mdt, const StoredStart& next, Done done);
-  void keepReserve();
-  void openLog(MDB_txn* transaction);
-  int applyLog(MDB_txn* transaction);
+  void applyLog(IndexTransaction& transaction);
   bool dependsOnLog(const IndexChange& change) const;
   bool appendToLog(std::vector<Waiting>& batch);
   void writeLoop();
   void write(std::vector<Waiting> batch);
-  // `culprit`: the one that could not be applied, if it was that.
-  int commit(std::vector<Waiting>& batch, std::vector<Waiting>::iterator& culprit);
-  int apply(MDB_txn* transaction, const IndexChange& change);
-  int applyKeys(MDB_txn* transaction, const IndexChange& change);
-  int drop(MDB_txn* transaction, const IndexChange& change);
-  int errnoOf(int code, const char* what);
+  // If it throws, `culprit` is the change that could not be applied, or the end.
+  void commit(std::vector<Waiting>& batch, std::vector<Waiting>::iterator& culprit);
+  // Calls `use`. Logs what the database throws, and returns that as an errno, or 0.
+  int errnoOf(const auto& use);
 
   const std::string directory_;
   const VerifierNote note_;
-  MDB_env* environment_ = nullptr;
-  unsigned table_ = 0;
+  std::shared_ptr<IndexDatabase> database_;
   uint64_t verifier_ = 0;
-  bool foundUnclean_ = false, lostUnsynced_ = false;
+  bool foundUnclean_ = false, lostUnsynced_ = false, hasLostRecords_ = false;
   std::atomic<bool> givenUp_{false}, disown_{false}, reportedFullMap_{false};
   std::atomic<uint64_t> commits_{0};
+  std::atomic<bool> isDamaged_{false}, loggedSinceCommit_{false}, singleCopiesChanged_{false};
+  uint64_t singleCopiesChangedAt_ = 0;
   std::unique_ptr<MarkLog> log_;
   std::set<ObjectId> logged_;  // objects with keys that are only in the log; of the writer thread
-  uint64_t reservedEnd_ = 0;  // of the index's file
   CommitQueue queue_;
-  std::mutex mutex_;  // guards starts_
-  struct Start {
-    StoredStart stored;
+  std::mutex mutex_;  // guards damage_ and starts_
+  std::string damage_;
+  struct Start : KnownStart {
     bool isLeftover = false;  // of an earlier server
   };
   std::map<uint16_t, Start> starts_;  // by MDT

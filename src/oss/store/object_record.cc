@@ -9,7 +9,7 @@ namespace trainfs::oss {
 namespace {
 
 constexpr uint8_t kRecordVersion = 1;
-constexpr uint8_t kRecordDirty = 1;
+constexpr uint8_t kRecordDirty = 1, kRecordUnverified = 2;
 constexpr size_t kHeadBytes = 24;
 
 // 48 bits, from the lowest: 6 for the unit, a power of two of blocks; 21 for the first one, and 21
@@ -78,7 +78,9 @@ BlockRange storedRange(BlockRange changed) {
 
 std::string encodeRecord(const StoredRecord& stored) {
   Writer writer;
-  writer.put(kRecordVersion).put(static_cast<uint8_t>(stored.record.dirty ? kRecordDirty : 0));
+  const uint8_t flags =
+      (stored.record.dirty ? kRecordDirty : 0) | (stored.record.unverified ? kRecordUnverified : 0);
+  writer.put(kRecordVersion).put(flags);
   uint64_t changed = stored.record.dirty ? encodeRange(stored.record.changed) : 0;
   writer.put(static_cast<uint16_t>(changed)).put(static_cast<uint32_t>(changed >> 16));
   writer.put(stored.record.version).put(stored.record.sizeBytes);
@@ -94,11 +96,14 @@ std::optional<StoredRecord> decodeRecord(std::string_view bytes) {
   StoredRecord stored;
   stored.record.dirty = flags & kRecordDirty;
   stored.record.changed = decodeRange(changed);
-  bool known = (flags & ~kRecordDirty) == 0 && (stored.record.dirty || changed == 0);
+  stored.record.unverified = flags & kRecordUnverified;
+  bool known = flags <= kRecordUnverified && (stored.record.dirty || changed == 0);
   if (!known || encodeRange(stored.record.changed) != changed) return std::nullopt;
   stored.record.version = reader.get<uint64_t>();
   stored.record.sizeBytes = reader.get<uint64_t>();
   if (!reader.ok()) return std::nullopt;
+  if (stored.record.unverified && (stored.record.sizeBytes != 0 || bytes.size() != kHeadBytes))
+    return std::nullopt;
   auto sums = decodeSums(bytes.substr(kHeadBytes));
   if (!sums) return std::nullopt;
   stored.firstSums = std::move(*sums);

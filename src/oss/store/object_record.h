@@ -17,6 +17,14 @@ struct ObjectRecord {
   uint64_t sizeBytes = 0;  // in the last one
   // Blocks that may have changed since, if it is dirty. Those beyond its size say nothing anyway.
   BlockRange changed;
+  // It stands for a record that a damaged index has lost. Nothing vouches for the file.
+  bool unverified = false;
+
+  void markDirty(BlockRange blocks) {
+    dirty = true;
+    changed = blocks;
+    unverified = false;
+  }
 
   // Without a file, this record marks an object whose data was on a former disk of the OST.
   bool isPlaceholder() const { return !dirty && version == 0; }

@@ -184,6 +184,11 @@ class ObjectStore {
   // Ends a size conflict in favour of the size that fits the stored checksums. The sizes of other
   // replicas decide if both fit. The file does not change. EIO: neither fits.
   Task<Status> resolveSizeConflict(ObjectId id, std::span<const uint64_t> otherSizesBytes);
+  // Requests for such an object fail with EIO; see ObjectRecord::unverified.
+  bool isUnverified(ObjectId id) { return reader_.isUnverified(id); }
+  // Makes it dirty instead, so that all its blocks are unproven. Other objects stay as they are.
+  Task<Status> acceptUnverified(ObjectId id);
+  std::string pathOf(ObjectId id) const;
   // Also true for an object that is unusable.
   bool hasFile(ObjectId id) const;
   // Durably rewrites a corrupt block, and its checksum if a few bits of that have flipped.
@@ -204,6 +209,7 @@ class ObjectStore {
 
   // See ObjectIndex.
   uint64_t verifier() const { return index_.verifier(); }
+  void noteSingleCopyChanged() { index_.noteSingleCopyChanged(); }
   size_t dirtyObjects() const { return dirtyCount_; }
   size_t failedObjects() const { return failedCount_; }
   size_t openDescriptors() const { return openFiles_.size(); }
@@ -300,7 +306,6 @@ class ObjectStore {
   Status ensureChunks(Object& object, uint64_t firstBlock, uint64_t endBlock);
   Result<std::vector<uint64_t>> storedSums(const Object& object, uint64_t chunk);
   std::string directoryPath(uint16_t directory) const;
-  std::string pathOf(ObjectId id) const;
   static uint16_t directoryOf(ObjectId id);
   Task<int> makeDirectories(uint16_t directory);
 

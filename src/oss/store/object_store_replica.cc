@@ -28,6 +28,17 @@ bool ObjectStore::hasFault(ObjectId id, RecordFault fault) const {
   return found != recordFaults_.end() && found->second == fault;
 }
 
+Task<Status> ObjectStore::acceptUnverified(ObjectId id) {
+  if (!isUnverified(id)) co_return Done{};
+  const Pin object(*this, stateOf(id));
+  co_await object->loading.acquire();
+  Status status = Done{};
+  if (isUnverified(id))
+    status = co_await commit({.kind = IndexChange::Kind::kMarkDirty, .object = id});
+  object->loading.release();
+  co_return status;
+}
+
 bool ObjectStore::hasFile(ObjectId id) const {
   return access(pathOf(id).c_str(), F_OK) == 0;
 }
@@ -342,6 +353,9 @@ Task<Status> ObjectStore::emptyIfConflicting(ObjectId id, Admission admission) {
 
 Task<Status> ObjectStore::cut(ObjectId id, uint64_t sizeBytes, Admission admission) {
   const Pin object(*this, stateOf(id));
+  // That lets a user restore the file in place.
+  if (sizeBytes == 0 && admission.holds())
+    if (auto status = co_await acceptUnverified(id); !status) co_return status;
   auto figures = co_await stat(id);
   if (object->conflictingBytes && sizeBytes == 0)
     co_return co_await emptyIfConflicting(id, admission);

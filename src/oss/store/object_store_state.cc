@@ -204,6 +204,13 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
     recordFaults_[object.id] = RecordFault::kMissing;
     return Errno(EIO);
   }
+  if (found && found->record.unverified) {
+    spdlog::error(
+        "{}: object {} has lost its checksums with a damaged index; if it has no other copy, "
+        "restore its file or see --recompute-checksums in trainfs-oss(8)",
+        name_, objectIdHex(object.id));
+    return Errno(EIO);
+  }
   auto changed = markedBlocks(object.id, found ? found->record : ObjectRecord{});
   if (!changed) return changed.error();
   const bool trustsRecord = hasFault(object.id, RecordFault::kWrongFileSize);

@@ -46,10 +46,13 @@ struct Ost {
     chains.onReport = [this] { chainReported.notify(); };
   }
 
+  bool awaitsIndexRebuild() const { return mayRebuildIndex && index->isDamaged(); }
+
   Target target;
   std::string name;       // "trainfs-OST0003"
   std::string directory;  // of the target
   std::unique_ptr<ObjectIndex> index;
+  bool mayRebuildIndex = true;  // false after that has failed; set before other threads start
   std::unique_ptr<MgsNodes> mgsNodes;  // of the control thread
   Affiliation affiliation;             // likewise
 

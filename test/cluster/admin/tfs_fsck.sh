@@ -67,6 +67,7 @@ done
 touch "$WORK/enough"
 wait "$worker" || fail "a program got an error, or other data"
 is_destroyed || fail "the stray object is there: $(cat "$WORK/out")"
+[ -s "$cluster/ost0/set-aside/${stray##*/}".* ] || fail "the stray object was not set aside"
 is_wrong || fail "the lost object is not told any more"
 grep -q "objects, 1 problems" "$WORK/out" || fail "something else is wrong: $(cat "$WORK/out")"
 cat "$mnt/5" >/dev/null 2>&1 && fail "a file without an object can be read"

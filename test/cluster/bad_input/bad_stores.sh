@@ -14,6 +14,7 @@ port=$(mds_port)
 mdt=$cluster/mds0/mdt/data.mdb index=$cluster/ost0/index/data.mdb
 cp -a --sparse=always "$cluster/mds0" "$WORK/mds.good"
 cp -a --sparse=always "$cluster/ost0" "$WORK/oss.good"
+rm "$WORK/oss.good/index/starts" # With this file, the OSS would rebuild the index.
 restore() { # all of both targets: a server that meets damage may have written something before it noticed
   rm -rf "$cluster/mds0" "$cluster/ost0"
   cp -a --sparse=always "$WORK/mds.good" "$cluster/mds0"

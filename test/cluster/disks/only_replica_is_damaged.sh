@@ -3,8 +3,6 @@
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/faults/mdt_faults.sh
 . "$ROOT/test/lib/faults/mdt_faults.sh"
-# shellcheck source=test/lib/harness/upgrades.sh
-. "$ROOT/test/lib/harness/upgrades.sh"
 cluster_without all # Another replica would repair it.
 start_cluster 1
 touch "$mnt/file"

@@ -13,8 +13,11 @@ create 1 single
 create 2 checksum
 for name in smaller larger unrecorded; do create 3 $name; done
 await_settled
-# corrupt OST NAME FAULT: the OST is stopped.
-corrupt() { python3 -m replicas corrupt-record "$(replicas_of "$mnt/$2" "$1")" "$3"; }
+# corrupt OST NAME FAULT: the OST is stopped. The fault is older than the checksums of its index.
+corrupt() {
+  python3 -m replicas corrupt-record "$(replicas_of "$mnt/$2" "$1")" "$3"
+  rm -f "$cluster/$1/index/data.sums"
+}
 absent=$(osts_of "$mnt/checksum" | tail -n 1)
 present=$((3 - absent))
 

@@ -118,7 +118,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           CommitFillOp{{1}, {2}, origin},
           ReleaseDataOp{{1}, origin},
           BeginExportOp{{1}, "bucket", "a/key", 2},
-          CommitExportOp{{1}, 2, 3, origin}};
+          CommitExportOp{{1}, 2, 3, origin},
+          StoreOstCommitsOp{{{1, 2, 3, 4}}}};
 }
 
 }  // namespace trainfs::mds

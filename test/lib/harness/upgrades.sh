@@ -24,7 +24,7 @@ mount_source() {
 }
 
 # shellcheck disable=SC2034 # for the scripts
-newest=13/13 # for levels_are, after `tfs upgrade`
+newest=14/14 # for levels_are, after `tfs upgrade`
 # levels_are "FLOOR/LEVEL ...": of each MDT, in the order of their indexes.
 levels_are() {
   local found
@@ -36,13 +36,6 @@ levels_are() {
 totals_match() {
   local found
   found=$("$tfs" du -s --json "$mnt/$1") && grep -Eq '"source": ?"totals"' <<<"$found" && grep -Eq "$2" <<<"$found"
-}
-
-# fails_with TEXT COMMAND...: the command fails, and its output contains the text.
-fails_with() {
-  local said
-  ! said=$("${@:2}" 2>&1) || fail "succeeded: ${*:2}"
-  [[ $said == *"$1"* ]] || fail "${*:2}: '$said' does not contain '$1'"
 }
 
 # status_names TEXT: `tfs upgrade --status` prints the text.

@@ -1,3 +1,5 @@
+#include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -34,6 +36,11 @@ void fill(const std::string& directory) {
     index.change(std::move(change), [&](int error) { done.set_value(error); });
     REQUIRE(done.get_future().get() == 0);
   }
+}
+
+void restore(const test::TempDir& directory) {
+  fs::remove_all(directory / "index");
+  fs::copy(directory / "kept", directory / "index");
 }
 
 // In a child: what it says goes into the pipe, and it ends in any case.
@@ -89,16 +96,16 @@ TEST_CASE("an index that is whole, or not there yet, is fine") {
   CHECK(checkLmdbFile(directory / "index").empty());
 }
 
-TEST_CASE("an index that was cut off is refused by name, wherever the cut is") {
+TEST_CASE("an index that was cut off is rebuilt, wherever the cut is") {
   SEEDED(random);
   test::TempDir directory;
   fill(directory / "index");
   auto file = directory / "index/data.mdb";
   uint64_t whole = fs::file_size(file);
   REQUIRE(whole > 100 * 4096);
-  fs::copy_file(file, directory / "kept");
+  fs::copy(directory / "index", directory / "kept");
   for (int round = 0; round < 60; ++round) {
-    fs::copy_file(directory / "kept", file, fs::copy_options::overwrite_existing);
+    restore(directory);
     uint64_t left = random.between(round < 10 ? whole - 3 * 4096 : 8192, whole - 1);
     fs::resize_file(file, left);
     INFO("cut at " << left << " of " << whole);
@@ -110,7 +117,8 @@ TEST_CASE("an index that was cut off is refused by name, wherever the cut is") {
       CHECK(outcome == 0);  // what is missing was free
     } else {
       CHECK(wrong.starts_with(file + ": truncated"));
-      CHECK(outcome == 1);
+      CHECK((outcome == 0 || outcome == 2));
+      CHECK(fs::file_size(directory / "index/data.damaged") == left);
     }
   }
 }
@@ -128,7 +136,7 @@ TEST_CASE("an index whose last page is there in part is cut off, though it can b
   }
 }
 
-TEST_CASE("a page that is lost while the index is open is named before the process ends") {
+TEST_CASE("a page that is lost after its verification is named before the process ends") {
   test::TempDir directory;
   fill(directory / "index");
   auto file = directory / "index/data.mdb";
@@ -137,11 +145,9 @@ TEST_CASE("a page that is lost while the index is open is named before the proce
   pid_t child = fork();
   if (child == 0) {
     beginChild(out);
-    ObjectIndex index(directory / "index", directory / "note");
-    ObjectIndex::Reader reader(index);
+    auto* map = mmap(nullptr, 16384, PROT_READ, MAP_SHARED, open(file.c_str(), O_RDONLY), 0);
     fs::resize_file(file, 8192);
-    for (uint64_t number = 0; number < kObjects; ++number) (void)reader.find(object(number)).ok();
-    _exit(0);
+    _exit(static_cast<volatile char*>(map)[8192]);
   }
   std::string said;
   int status = await(child, out, said);
@@ -193,6 +199,8 @@ TEST_CASE(
   test::TempDir directory;
   fill(directory / "index");
   auto file = directory / "index/data.mdb";
+  fs::remove(directory / "index/data.sums");  // as in an index of an older release
+  fs::copy(directory / "index", directory / "kept");
   std::string kept = directory.read("index/data.mdb");
   for (int round = 0; round < 60; ++round) {
     auto damaged = kept;
@@ -200,6 +208,7 @@ TEST_CASE(
     size_t page = random.between(0, kept.size() / 4096 - 1) * 4096;
     size_t at = round % 2 ? page + random.between(0, 40) : random.between(0, kept.size() - 1);
     damaged[at] ^= 1 << random.between(0, 7);
+    restore(directory);
     directory.write("index/data.mdb", damaged);
     std::string said;
     int outcome = openInChild(directory / "index", said);
@@ -220,6 +229,7 @@ TEST_CASE("an index of a newer format is refused by name and left as it is") {
     newer.replace(at, next.size(), next);
   REQUIRE(places > 0);
   directory.write("index/data.mdb", newer);
+  fs::remove(directory / "index/data.sums");
   std::string said;
   CHECK(openInChild(directory / "index", said) == 1);
   CHECK(said ==

@@ -1,6 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
+#include "mds/state/namespace/inodes.h"
 
 namespace trainfs::ost_test {
 
@@ -273,6 +274,24 @@ TEST_CASE("objects of an OST that is away are destroyed when it is back") {
   REQUIRE(ost.registerOst() == 0);
   fixture.until([&] { return ost.notes->destroyed == objects; });
   fixture.until([&] { return garbage(*fixture.store.snapshot(), 10).empty(); });
+}
+
+TEST_CASE("a garbage record does not destroy the objects of a file that has them") {
+  Fixture fixture;
+  OstClient ost(fixture, 0);
+  REQUIRE(ost.registerOst() == 0);
+  Client a(fixture, "a");
+  a.open();
+  const auto kept = objectsOf(fixture, a.create("kept")).at(0).inode;
+  const auto removed = objectsOf(fixture, a.create("removed"));
+  {
+    const auto txn = fixture.store.begin();
+    putGarbage(*txn, kept, loadNode(*txn, kept)->layout());
+    txn->commit();
+  }
+  REQUIRE(a.unlink("removed") == 0);
+  fixture.until([&] { return !ost.notes->destroyed.empty(); });
+  CHECK(ost.notes->destroyed == removed);
 }
 
 TEST_CASE("files of an OST that is away hide no garbage behind them") {

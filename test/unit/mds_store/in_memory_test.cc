@@ -7,11 +7,11 @@
 #include "base/map_size.h"
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
+#include "lmdb/lmdb_tree.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
 #include "mds/state/store/buffered_store.h"
 #include "mds/state/store/lmdb_store.h"
-#include "mds/state/store/lmdb_tree.h"
 #include "process/lmdb_pages.h"
 
 namespace trainfs::mds::in_memory_test {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "lib/cpp/long_form.h"
+#include "lib/cpp/page_faults.h"
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
 #include "mds/state/store/lmdb_store.h"
@@ -62,33 +63,6 @@ struct Target {
   Records model = {};
   uint64_t puts = 0;
 };
-
-std::string damaged(std::string file, const std::string& older, test::Random& random) {
-  const auto anyPage = [&] { return random.between(0, (file.size() - 1) / kPage) * kPage; };
-  const size_t at = anyPage();
-  const auto replacePage = [&](std::string content) {
-    content.resize(kPage);
-    return file.replace(at, kPage, content);
-  };
-  switch (random.between(0, 5)) {
-    case 0: {
-      char& byte = file[std::min<size_t>(at + random.between(0, random.chance(50) ? 40 : kPage - 1),
-                                         file.size() - 1)];
-      byte = static_cast<char>(byte ^ 1 << random.between(0, 7));
-      return file;
-    }
-    case 1:
-      return replacePage("");
-    case 2:
-      return replacePage(file.substr(anyPage(), kPage));
-    case 3:
-      return replacePage(older.substr(std::min(at, older.size()), kPage));
-    case 4:
-      return file.substr(0, at + random.between(0, kPage - 1));
-    default:
-      return older;
-  }
-}
 
 struct Outcomes {
   uint64_t right = 0, wrong = 0, reported = 0;

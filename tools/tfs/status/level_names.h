@@ -21,7 +21,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "backups that follow the changelog",
                                               "write-behind",
                                               "directory totals, and support for large clusters",
-                                              "directories that are linked to S3 buckets"};
+                                              "directories that are linked to S3 buckets",
+                                              "lasting detection of restored OST disks"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

@@ -202,16 +202,17 @@ kj::Promise<void> ChainService::flush() {
 // ---- OSTs ----
 
 // After --force-new-cluster the MDT may not know the OST's latest starts.
-bool ChainService::lacksData(const RegisterOstOp& op) const {
+bool ChainService::lacksData(const RegisterOstOp& op, bool hasLostChanges) const {
   if (op.start == 0 || op.ports.empty()) return false;  // it will be refused
   const auto view = parts_.store.snapshot();
   const auto stored = view->get(ostKey(op.index));
   if (!stored) return false;
   const auto known = decodeOst(*stored);
   if (known.uuid != op.uuid) return parts_.osts.config().isLost(known.index, known.uuid);
-  if (isLowerBoundOfStart(known.start))
-    return op.olderCopy && isBeforeStart(known.start, op.acceptedStart, op.start);
-  return op.olderCopy && known.start != op.start && known.start != op.acceptedStart;
+  if (known.start == op.start || known.start == op.acceptedStart) return hasLostChanges;
+  if (!op.olderCopy) return false;  // it will be refused
+  return hasLostChanges || !isLowerBoundOfStart(known.start) ||
+         isBeforeStart(known.start, op.acceptedStart, op.start);
 }
 
 std::optional<OstRecord> ChainService::findRepeated(const RegisterOstOp& op) const {
@@ -227,12 +228,12 @@ std::optional<OstRecord> ChainService::findRepeated(const RegisterOstOp& op) con
   return known;
 }
 
-kj::Promise<Refusal> ChainService::prepare(RegisterOstOp op) {
+kj::Promise<Refusal> ChainService::prepare(RegisterOstOp op, bool hasLostChanges) {
   if (supervisor_.table().chainsOf(op.index).empty()) co_return Refusal{};
   // Another registration could change what lacksData() has read.
   if (arriving_.count(op.index) > 1)
     co_return Refusal{EBUSY, "another registration of this OST is in progress"};
-  if (!lacksData(op)) co_return Refusal{};
+  if (!lacksData(op, hasLostChanges)) co_return Refusal{};
   observe(*parts_.osts.find(op.index));
   if (!supervisor_.wipe(op.index, now()))
     co_return Refusal{EBUSY, "waiting for the lease of the former target to expire"};

@@ -63,7 +63,8 @@ class ChainService {
   std::optional<OstRecord> findRepeated(const RegisterOstOp& op) const;
   // Before `op` is run, with an Arrival. If the target lacks what the OST has stored, its members
   // are marked as empty. EBUSY: the target must try again.
-  kj::Promise<Refusal> prepare(RegisterOstOp op);
+  // `hasLostChanges`: the caller knows that it does, although it has the right start number.
+  kj::Promise<Refusal> prepare(RegisterOstOp op, bool hasLostChanges);
   // Right after OstTable::registered(), without suspending in between. The reply to the OST must
   // wait for flush().
   void registered(rpc::OstRegistration::Reader request);
@@ -94,7 +95,7 @@ class ChainService {
  private:
   chains::Instant now() const;
   std::string nameOf(uint32_t ost) const { return ostName(parts_.osts.map().fsname, ost); }
-  bool lacksData(const RegisterOstOp& op) const;
+  bool lacksData(const RegisterOstOp& op, bool hasLostChanges) const;
   void locate(const Ost& ost);
   // `isComing`: its registration is on its way, so it keeps its place in its chains.
   void observe(const Ost& ost, bool isComing = false);

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "mds/state/model/keys.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/recount.h"
 #include "mds/state/namespace/shares.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
@@ -76,10 +78,27 @@ Reaper::Round Reaper::plan(std::optional<Garbage>& last, Lap& lap) {
       lap.left = true;
       continue;
     }
+    if (!isUnused(file)) continue;
     for (auto& placed : objects) round.byChain[placed.chain.value].push_back(placed.object);
     round.files.push_back(std::move(file));
   }
   return round;
+}
+
+// The inode and the holders are a second witness: a garbage record on a page without a checksum may
+// be corrupt. One that they contradict stays for fsck.
+bool Reaper::isUnused(const Garbage& file) {
+  std::string reason = "a file still has them";
+  try {
+    if (!isGarbageInUse(*store_.snapshot(), garbageKey(file.inode, file.layout.generation)))
+      return true;
+  } catch (const kj::Exception& exception) {
+    reason = words(exception);
+  }
+  if (!std::exchange(hasReportedUse_, true))
+    spdlog::error("not destroying the objects of inode {:#x}: {}; run `tfs fsck`", file.inode.value,
+                  reason);
+  return false;
 }
 
 // Removes the record of each file whose objects are all gone.
@@ -119,12 +138,14 @@ kj::Promise<void> Reaper::destroyOn(ChainId chain, std::vector<ObjectId> objects
 }
 
 kj::Promise<void> Reaper::destroy(rpc::OssControl::Client control, kj::Timer& timer,
-                                  const std::vector<ObjectId>& objects, ChainHead head) {
-  const auto timeout = isReplicated(head.chain) ? kChainDestroyTimeout : kDestroyTimeout;
+                                  const std::vector<ObjectId>& objects,
+                                  std::optional<ChainHead> head) {
+  const auto timeout = head && isReplicated(head->chain) ? kChainDestroyTimeout : kDestroyTimeout;
   for (size_t begin = 0; begin < objects.size(); begin += kReapObjectsPerCall) {
     size_t count = std::min(kReapObjectsPerCall, objects.size() - begin);
     auto request = control.destroyRequest();
-    head.address(request);
+    if (head) head->address(request);
+    request.setSetAside(!head);
     auto list = request.initObjects(count);
     for (size_t i = 0; i < count; ++i) {
       auto id = encodeObjectId(objects[begin + i]);

@@ -42,9 +42,11 @@ class Reaper {
 
   // A commit may have made garbage.
   void kick();
-  // What these name is gone afterwards, durably. Without `head`: only from that OST.
-  static kj::Promise<void> destroy(rpc::OssControl::Client control, kj::Timer& timer,
-                                   const std::vector<ObjectId>& objects, ChainHead head = {});
+  // Durably removes the objects from that OST only, which keeps their files for a time.
+  static kj::Promise<void> setAside(rpc::OssControl::Client control, kj::Timer& timer,
+                                    const std::vector<ObjectId>& objects) {
+    return destroy(kj::mv(control), timer, objects, std::nullopt);
+  }
   // Runs as long as the server does.
   kj::Promise<void> run();
 
@@ -63,6 +65,11 @@ class Reaper {
     std::map<uint32_t, std::vector<ObjectId>> byChain;  // their objects
   };
   Round plan(std::optional<Garbage>& last, Lap& lap);
+  bool isUnused(const Garbage& file);
+  // Without `head` it sets the objects aside.
+  static kj::Promise<void> destroy(rpc::OssControl::Client control, kj::Timer& timer,
+                                   const std::vector<ObjectId>& objects,
+                                   std::optional<ChainHead> head);
   kj::Promise<void> reap(Round round, Lap& lap);
   kj::Promise<void> destroyOn(ChainId chain, std::vector<ObjectId> objects, Lap& lap);
 
@@ -73,6 +80,7 @@ class Reaper {
   kj::Timer& timer_;
   const ServerOptions& options_;
   bool kicked_ = false;  // since the lap began
+  bool hasReportedUse_ = false;
   Condition work_;
 };
 

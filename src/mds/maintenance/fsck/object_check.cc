@@ -335,7 +335,7 @@ kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssContr
     giveUp(ost, "it is catching up with its chains; check again when they are healthy", found);
     co_return;
   }
-  if (task_ == Task::kRemove) co_await Reaper::destroy(control, timer_, nobodys);
+  if (task_ == Task::kRemove) co_await Reaper::setAside(control, timer_, nobodys);
   auto tell = [&](const Objects& objects, const char* why) {
     for (auto& object : objects)
       found.problems.push_back(

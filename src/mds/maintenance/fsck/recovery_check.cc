@@ -146,7 +146,7 @@ kj::Promise<void> RecoveryCheck::examineOst(uint32_t ost, uint32_t& place, Lines
     // A file that was written meanwhile may have taken one of them over.
     std::erase_if(unknown,
                   [&](auto& each) { return isKnownObject(*parts_.store.snapshot(), each); });
-    if (discards_) co_await Reaper::destroy(control, parts_.timer, unknown);
+    if (discards_) co_await Reaper::setAside(control, parts_.timer, unknown);
     place = list.getNext();
   } catch (const kj::Exception& exception) {
     skip(lines, {ost}, words(exception));

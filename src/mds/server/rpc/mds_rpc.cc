@@ -379,7 +379,9 @@ kj::Promise<void> MdsRpc::registerOst(RegisterOstContext context) {
   const uint32_t index = context.getParams().getRequest().getIndex();
   auto params = context.getParams();
   std::optional<capnp::MallocMessageBuilder> copy;
-  if (mayBeNewerThanMdt(core->leader.store, params.getRequest())) {
+  if (mayBeNewerThanMdt(core->leader.store, params.getRequest()) &&
+      core->cluster.ostCommits.lossOf(params.getRequest()) !=
+          OstCommitTracker::Loss::kSingleCopies) {
     copy.emplace().setRoot(params);
     auto accepting = copy->getRoot<rpc::Mds::RegisterOstParams>();
     accepting.getRequest().setOlderCopy(true);

@@ -14,8 +14,27 @@
 #include "mds/server/service/grant_era_service.h"
 #include "mds/server/service/relocation_services.h"
 #include "mds/state/namespace/held_directories.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
+namespace {
+
+// The only replica of an MDT keeps serving with a damaged page. A service that takes all its work
+// from the store can start over.
+kj::Promise<void> runDespiteDamage(Leadership& leader, const char* name, auto& service) {
+  for (;;) {
+    try {
+      co_return co_await service.run();
+    } catch (const kj::Exception& exception) {
+      if (!leader.store.damage().isFound() || leader.store.damage().stopsReplica()) throw;
+      spdlog::error("{} has failed; retrying in a minute: {}", name, words(exception));
+    }
+    co_await leader.timer.afterDelay(60 * kj::SECONDS);
+  }
+}
+
+}  // namespace
 
 ClientState::ClientState(Leadership& leader, OstTable& osts)
     : locks(sessions),
@@ -44,6 +63,7 @@ ClusterServices::ClusterServices(Leadership& leader, OstTable& osts, SessionTabl
     : mdts(network, leader.store, commands, leader.options, servers),
       config(leader.store, commands, osts, mdts, leader.timer),
       lostOsts({leader.store, osts, config, leader.timer, leader.options, leader.readers}),
+      ostCommits(leader.store, commands, osts, leader.timer),
       chains({leader.store, commands, osts, leader.timer, leader.options, leader.statistics}),
       levels({network, leader.store, commands, osts, sessions, mdts}) {}
 
@@ -151,17 +171,18 @@ void Core::startTasks() {
   tasks.add(mutations.commands.runInTime());
   tasks.add(service.run());
   tasks.add(clients.leases.run());
-  tasks.add(upkeep.recovery.run());
-  tasks.add(upkeep.reaper.run());
-  tasks.add(upkeep.ended.run());
+  tasks.add(runDespiteDamage(leader, "size recovery", upkeep.recovery));
+  tasks.add(runDespiteDamage(leader, "the reaper", upkeep.reaper));
+  tasks.add(runDespiteDamage(leader, "session clean-up", upkeep.ended));
   tasks.add(upkeep.changelog.run());
   tasks.add(cluster.levels.run());
   tasks.add(grantEras->run());
+  tasks.add(runDespiteDamage(leader, "the record of OST commits", cluster.ostCommits));
   tasks.add(cluster.chains.run());
   tasks.add(cluster.mdts.run());
   tasks.add(crossMdt.participant.run());
   tasks.add(crossMdt.quotas.run());
-  tasks.add(totals->run());
+  tasks.add(runDespiteDamage(leader, "the count of directory totals", *totals));
   tasks.add(buckets->tasks.runTicks());
   tasks.add(buckets->tasks.runPrefetches());
   tasks.add(buckets->transfers.run());

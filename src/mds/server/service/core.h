@@ -13,6 +13,7 @@
 #include "mds/cluster/services/config_service.h"
 #include "mds/cluster/services/lost_osts.h"
 #include "mds/cluster/services/mdt_table.h"
+#include "mds/cluster/services/ost_commits.h"
 #include "mds/cluster/services/own_commands.h"
 #include "mds/cluster/services/reaper.h"
 #include "mds/cluster/services/truncations.h"
@@ -85,6 +86,7 @@ struct ClusterServices {
   MdtTable mdts;
   ConfigService config;
   LostOsts lostOsts;
+  OstCommitTracker ostCommits;
   ChainService chains;
   LevelService levels;
 };

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "mds/state/model/origin_record.h"
+#include "mds/state/model/ost_commits_record.h"
 #include "mds/state/model/quota_record.h"
 #include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"
@@ -136,6 +137,10 @@ struct RegisterOstOp {
   uint64_t start = 0, acceptedStart = 0;  // see OstRegistration in oss.capnp
   bool olderCopy = false;
   std::string node, rack;
+};
+inline constexpr size_t kOstCommitsPerCommandMax = 1024;
+struct StoreOstCommitsOp {  // from kLevelOstCommits on
+  std::vector<OstCommits> osts;
 };
 
 // ---- the changelog (changelog.h) ----
@@ -499,7 +504,7 @@ using Operation =
                  BufferWritesOp, IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp,
                  AcknowledgeTotalsOp, StoreBucketLinkOp, ImportOp, RemoveImportedOp,
                  ForgetOriginsOp, BeginFillOp, CommitFillOp, ReleaseDataOp, BeginExportOp,
-                 CommitExportOp>;
+                 CommitExportOp, StoreOstCommitsOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

@@ -36,6 +36,7 @@ uint8_t commandVersionOf(const Operation& op) {
   if (isOneOf<StoreBucketLinkOp, ImportOp, RemoveImportedOp, ForgetOriginsOp, BeginFillOp,
               CommitFillOp, ReleaseDataOp, BeginExportOp, CommitExportOp>(op))
     return kCommandVersion + kLevelBuckets;
+  if (isOneOf<StoreOstCommitsOp>(op)) return kCommandVersion + kLevelOstCommits;
   if (isOneOf<BufferWritesOp>(op)) return kCommandVersion + kLevelWriteBehind;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
   if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>(op))
@@ -188,6 +189,10 @@ void fields(auto& codec, T& op) {
     codec(op.floor, op.level);
   else if constexpr (OneOf<T, StoreChainsOp>)
     codec(op.rows);
+  else if constexpr (OneOf<T, StoreOstCommitsOp>)
+    codec(op.osts);
+  else if constexpr (OneOf<T, OstCommits>)
+    ostCommitsFields(codec, op);
   else if constexpr (OneOf<T, HoldDirectoryOp>)
     codec(op.directory, op.first, op.layouts);
   else if constexpr (OneOf<T, BatchOp>)

@@ -280,6 +280,9 @@ std::optional<TableChunkKey> parseTableChunkKey(std::string_view key) {
 std::string ostKey(uint32_t index) {
   return tagged(kOstsPrefix, index);
 }
+std::string ostCommitsKey(uint32_t index) {
+  return tagged(std::string_view("Ccommits/"), index);
+}
 
 std::string chainKey(ChainId chain) {
   return tagged(kChainsPrefix, chain.value);

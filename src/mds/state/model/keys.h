@@ -23,6 +23,7 @@
 //   'N' inode                            inode number that is reserved for a hold
 //   'C' name                             configuration and counters
 //   'C' "ost/" index:32                  OST record
+//   'C' "commits/" index:32              how far the index of that OST has got
 //   'C' "chain/" id:32                   row of the chain table
 //   'C' "auth/" name                     authentication policy, authority and key records
 //   'A' ...                              directory totals: totals_record.h
@@ -211,6 +212,7 @@ inline constexpr std::string_view kClusterConfigKey = "Ccluster";
 inline constexpr std::string_view kAuthPrefix = "Cauth/", kAuthPolicyKey = "Cauth/policy";
 inline constexpr std::string_view kOstsPrefix = "Cost/";
 std::string ostKey(uint32_t index);
+std::string ostCommitsKey(uint32_t index);
 inline constexpr std::string_view kChainsPrefix = "Cchain/";
 std::string chainKey(ChainId chain);
 ChainId chainOfKey(std::string_view key);

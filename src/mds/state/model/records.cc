@@ -4,6 +4,7 @@
 
 #include "auth/grants.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/model/ost_commits_record.h"
 #include "mds/state/model/record_codec.h"
 #include "striping/layout_record.h"
 #include "trainfs/base/codec.h"
@@ -160,6 +161,23 @@ OstRecord decodeOst(std::string_view bytes) {
   ostFields(decoder, ost);
   KJ_REQUIRE(ost.ports.size() <= kOstPortsMax, "corrupt OST record: too many ports", ost.index);
   KJ_REQUIRE(decoder.finished(), "corrupt OST record", ost.index, bytes.size());
+  return ost;
+}
+
+constexpr uint8_t kOstCommitsVersion = 1;
+
+std::string encodeOstCommits(const OstCommits& ost) {
+  RecordEncoder encoder(kOstCommitsVersion);
+  ostCommitsFields(encoder, ost);
+  return encoder.take();
+}
+
+OstCommits decodeOstCommits(std::string_view bytes) {
+  RecordDecoder decoder(bytes);
+  requireVersion(decoder.version(), kOstCommitsVersion, "OST commits", 0, kOstCommitsVersion);
+  OstCommits ost;
+  ostCommitsFields(decoder, ost);
+  KJ_REQUIRE(decoder.finished(), "corrupt record of an OST's commits", ost.index, bytes.size());
   return ost;
 }
 

@@ -48,6 +48,7 @@ Result<Outcome> run(const RegisterMdtOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ConfigureOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const RaiseGrantEraOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const RaiseLevelOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const StoreOstCommitsOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const StoreChainsOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const HoldDirectoryOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BatchOp& op, const Command& command, Txn& txn);

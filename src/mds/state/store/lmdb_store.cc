@@ -5,29 +5,25 @@
 #include <lmdb.h>
 #include <sys/file.h>
 #include <unistd.h>
-#include <xxhash.h>
 
 #include <cstring>
 #include <mutex>
 #include <set>
 
 #include "base/map_size.h"
+#include "lmdb/checked_commits.h"
 #include "mds/base/durable_files.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
-#include "mds/state/store/checked_pages.h"
 #include "mds/state/store/lmdb_room.h"
-#include "mds/state/store/written_pages.h"
 #include "process/lmdb_file.h"
 #include "process/lmdb_pages.h"
 
 namespace trainfs::mds {
 
-// A commit whose pages have their checksums. All its snapshots share one read transaction.
-struct LmdbCommit {
-  std::unique_ptr<MDB_txn, void (*)(MDB_txn*)> reader{nullptr, mdb_txn_abort};
-  LmdbMeta meta{};
-};
+namespace {
+void check(int code, const LmdbStore::Environment& environment, const char* what);
+}
 
 struct LmdbStore::Environment {
   std::string directory;
@@ -39,27 +35,28 @@ struct LmdbStore::Environment {
   LmdbOptions options;
   std::unique_ptr<LmdbRoom> room;
   StoreDamage damage;
-  PageSums sums;
-  std::unique_ptr<CheckedPages> pages;
-  std::unique_ptr<WrittenPages> written;
+  std::unique_ptr<CheckedCommits> commits;
   std::mutex mutex;           // over what follows
   std::set<uint64_t> pinned;  // transactions
-  std::shared_ptr<const LmdbCommit> newest;
 
-  std::shared_ptr<const LmdbCommit> lastCommit() {
-    std::lock_guard lock(mutex);
-    return newest;
+  // The checksums are durable for that state too when it returns.
+  void prepareCheckpoint(const Pin& next) {
+    auto& checksums = commits->checksums();
+    checksums.flush({checksums.header().checkpoint, idOfMeta(next.meta())});
   }
   auto reportingDamage(const auto& read) {
     try {
       return read();
     } catch (const CorruptPage& page) {
       damage.fail(dataPath + ": " + page.what());
+    } catch (const LmdbError& error) {
+      check(error.code, *this, error.step);
+      KJ_UNREACHABLE;
     }
   }
 
   ~Environment() {
-    newest = nullptr;
+    commits = nullptr;
     if (env != nullptr) mdb_env_close(env);
     if (lockFd >= 0) close(lockFd);
   }
@@ -90,8 +87,8 @@ std::string_view toView(const MDB_val& value) {
 class Snapshot final : public View {
  public:
   Snapshot(Environment& environment, PageAccess access)
-      : environment_(environment), commit_(environment.lastCommit()),
-        tree_(environment.pages->tree(commit_->meta, LmdbTable::kRecords, access)) {}
+      : environment_(environment), commit_(environment.commits->newest()),
+        tree_(environment.commits->pages().tree(commit_->meta, LmdbTable::kRecords, access)) {}
 
   std::optional<std::string_view> get(std::string_view key) const override {
     return environment_.reportingDamage([&] { return tree_.get(key); });
@@ -131,39 +128,13 @@ bool sound(std::string_view meta) {
 uint64_t pageBytes(std::string_view meta) {
   return field<uint32_t>(meta, 24);
 }
-CommitId idOf(std::string_view meta) {
-  return {field<uint64_t>(meta, 128), XXH3_64bits(meta.data(), meta.size())};
-}
-std::string_view bytesOf(const LmdbMeta& page) {
-  return {reinterpret_cast<const char*>(&page) + kOffsetInPage, kBytes};
-}
-LmdbMeta read(const Environment& environment, uint64_t transaction) {
-  int fd = -1;
-  check(mdb_env_get_fd(environment.env, &fd), environment, "read a meta page");
-  LmdbMeta page{};
-  readAt(fd, transaction % 2 * environment.pageBytes, sizeof page, environment.dataPath)
-      .copy(reinterpret_cast<char*>(&page), sizeof page);
-  if (!sound(bytesOf(page)) || page.transaction != transaction)
-    throw CorruptPage(transaction % 2, "is not the expected meta page");
-  return page;
-}
 }  // namespace meta
-
-// The writer's, between transactions.
-std::shared_ptr<const LmdbCommit> readNewestCommit(const Environment& environment) {
-  auto commit = std::make_shared<LmdbCommit>();
-  MDB_txn* txn = nullptr;
-  check(mdb_txn_begin(environment.env, nullptr, MDB_RDONLY, &txn), environment, "take a snapshot");
-  commit->reader.reset(txn);
-  commit->meta = meta::read(environment, mdb_txn_id(txn));
-  return commit;
-}
 
 class LmdbPin final : public Pin {
  public:
   explicit LmdbPin(Environment& environment)
       : environment_(environment), view_(environment, PageAccess::kFromDisk),
-        meta_(meta::bytesOf(view_.meta())) {
+        meta_(contentOfMeta(view_.meta())) {
     std::lock_guard lock(environment_.mutex);
     environment_.pinned.insert(view_.meta().transaction);
   }
@@ -187,12 +158,7 @@ class WriteTxn final : public Txn {
       : environment_(environment), base_(std::in_place, environment, PageAccess::kFromDisk) {
     check(mdb_txn_begin(environment.env, nullptr, 0, &txn_), environment, "begin a transaction");
     KJ_ON_SCOPE_FAILURE(mdb_txn_abort(txn_));
-    environment.reportingDamage([&] {
-      const uint64_t last = mdb_txn_id(txn_) - 1;
-      if (meta::bytesOf(meta::read(environment, last)) != meta::bytesOf(base_->meta()))
-        throw CorruptPage(last % 2, "is not the expected meta page");
-      environment.written->prepare(base_->meta());
-    });
+    environment.reportingDamage([&] { environment.commits->prepare(txn_); });
   }
   ~WriteTxn() override {
     if (txn_ != nullptr) mdb_txn_abort(txn_);
@@ -233,18 +199,10 @@ class WriteTxn final : public Txn {
     if (code != MDB_NOTFOUND) check(code, environment_, "erase");
   }
   void commit() override {
-    const uint64_t before = base_->meta().transaction;
     base_.reset();
     auto* txn = std::exchange(txn_, nullptr);  // gone, whatever comes out of it
     check(commitLmdb(txn), environment_, "commit");
-    environment_.reportingDamage([&] {
-      auto commit = readNewestCommit(environment_);
-      if (commit->meta.transaction == before) return;  // nothing has changed
-      environment_.pages->findMap(commit->reader.get(), commit->meta);
-      environment_.written->recordCommit(commit->reader.get(), commit->meta);
-      std::lock_guard lock(environment_.mutex);
-      environment_.newest.swap(commit);
-    });
+    environment_.reportingDamage([&] { environment_.commits->publish(); });
   }
 
  private:
@@ -326,14 +284,19 @@ void openEnvironment(Environment& environment, const LmdbOptions& options) {
 }
 
 void openChecksums(Environment& environment, const LmdbOptions& options) {
-  environment.newest = readNewestCommit(environment);
-  const LmdbCommit& commit = *environment.newest;
-  if (options.usesChecksums)
-    environment.sums.open(environment.directory, meta::idOf(meta::bytesOf(commit.meta)),
-                          !options.meta.empty());
-  environment.pages = std::make_unique<CheckedPages>(environment.pageBytes, environment.sums);
-  environment.written = std::make_unique<WrittenPages>(*environment.pages);
-  environment.pages->findMap(commit.reader.get(), commit.meta);
+  const auto& directory = environment.directory;
+  environment.commits = std::make_unique<CheckedCommits>(environment.env);
+  if (options.usesChecksums) {
+    const CommitId opened = environment.commits->newest()->id();
+    const auto found = PageChecksums::readHeader(directory);
+    REQUIRE_INTACT(
+        !found || options.meta.empty() || found->checkpoint.transaction <= opened.transaction,
+        "the checkpoint is corrupt: it is older than the store", directory + "/checkpoint");
+    auto& checksums = environment.commits->checksums();
+    checksums.open(directory, found && (found->checkpoint == opened || found->next == opened));
+    checksums.setHeader({opened, opened});
+  }
+  environment.commits->findMap();
 }
 
 }  // namespace
@@ -369,8 +332,7 @@ LmdbStore::LmdbStore(std::unique_ptr<Environment> environment)
 
 // With synced commits nobody makes a checkpoint, and the next open finds the last commit.
 LmdbStore::~LmdbStore() {
-  if (environment_->options.syncedCommits)
-    environment_->sums.prepareCheckpoint(meta::idOf(pin()->meta()));
+  if (environment_->options.syncedCommits) environment_->prepareCheckpoint(*pin());
 }
 
 std::unique_ptr<View> LmdbStore::snapshot() {
@@ -386,7 +348,7 @@ StoreDamage& LmdbStore::damage() {
   return environment_->damage;
 }
 bool LmdbStore::knowsMemory() const {
-  return environment_->pages->knowsMemory();
+  return environment_->commits->pages().knowsMemory();
 }
 std::unique_ptr<Txn> LmdbStore::begin() {
   return std::make_unique<WriteTxn>(*environment_);
@@ -399,10 +361,11 @@ Room LmdbStore::makeRoom() {
     if (!environment_->pinned.empty()) pinned = *environment_->pinned.begin();
   }
   auto& all = *environment_;
-  const auto last = all.lastCommit();
-  all.sums.reserve(last->meta.lastPage + 2 * all.options.reserveBytes / all.pageBytes);
+  const auto last = all.commits->newest();
+  all.commits->checksums().reserve(last->meta.lastPage +
+                                   2 * all.options.reserveBytes / all.pageBytes);
   return all.reportingDamage([&] {
-    return all.room->make([&] { return all.written->countReusable(last->meta, pinned); });
+    return all.room->make([&] { return all.commits->written().countReusable(last->meta, pinned); });
   });
 }
 uint64_t LmdbStore::spareBytes() const {
@@ -413,12 +376,13 @@ std::unique_ptr<Pin> LmdbStore::pin() {
 }
 void LmdbStore::checkpoint(const Pin& pin, const std::function<void()>& save) {
   check(mdb_env_sync(environment_->env, 1), *environment_, "sync");
-  environment_->sums.prepareCheckpoint(meta::idOf(pin.meta()));
+  environment_->prepareCheckpoint(pin);
   save();
-  environment_->sums.finishCheckpoint();
+  const CommitId saved = idOfMeta(pin.meta());
+  environment_->commits->checksums().setHeader({saved, saved});
 }
 uint64_t LmdbStore::fileBytes() const {
-  return (environment_->lastCommit()->meta.lastPage + 1) * environment_->pageBytes;
+  return (environment_->commits->newest()->meta.lastPage + 1) * environment_->pageBytes;
 }
 
 void requireFormat(const View& view, std::string_view where) {

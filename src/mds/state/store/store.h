@@ -5,7 +5,6 @@
 #include <kj/exception.h>
 
 #include <cstdint>
-#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lmdb/page_errors.h"
 #include "mds/state/store/store_damage.h"
 
 namespace trainfs::mds {
@@ -92,9 +92,6 @@ class StoreBroken final : public kj::Exception {
  public:
   explicit StoreBroken(kj::Exception&& what) : kj::Exception(kj::mv(what)) {}
 };
-
-// A view from Store::snapshotInMemory() would have to wait for the disk.
-struct NotInMemory final : std::exception {};
 
 // Shows another view, which may be replaced between calls.
 struct ForwardingView final : View {

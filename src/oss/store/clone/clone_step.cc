@@ -11,7 +11,7 @@ std::optional<CloneStep> CloneStep::read(ObjectIndex::Reader& index, const Objec
                                          uint64_t offsetBytes) {
   constexpr uint64_t kChunkBytes = kChunkBlocks * kBlockBytes;
   const auto found = index.find(source);
-  if (!found || found->record.dirty) return std::nullopt;
+  if (!found || found->record.dirty || found->record.unverified) return std::nullopt;
   const uint64_t sizeBytes = found->record.sizeBytes, chunks = chunksOf(sizeBytes);
   if (offsetBytes % kChunkBytes != 0 || offsetBytes > sizeBytes) return std::nullopt;
   uint64_t first = offsetBytes / kChunkBytes;

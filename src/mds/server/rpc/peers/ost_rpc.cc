@@ -12,6 +12,11 @@
 namespace trainfs::mds {
 namespace {
 
+constexpr const char* kOstHasGoneBack =
+    " has lost changes of files that have only one copy: its disk was restored from an image, or "
+    "has dropped writes. Start its newest copy instead or, if that is lost, start this one with "
+    "--accept-older-copy";
+
 std::string refusalOf(int error, const Core& core, const OstRecord& record) {
   const auto ost = ostName(core.leader.fsname, record.index);
   if (error == ENOTRECOVERABLE && core.osts.config().isRemoved(record.index))
@@ -159,6 +164,7 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
       return 0;
     osts_.setConnections(index, decodeConnections(stats.getConnections()));
     osts_.setDiskFault(index, text(stats.getDiskFault()));
+    cluster_.ostCommits.renewed(index, stats);
     if (leader_->mdtIndex == 0) cluster_.chains.renewed(index, stats);
     return ost->record.chainVersion;
   }
@@ -290,6 +296,7 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer 
   auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
                                             in.getServer(), std::move(addresses), in.getVerifier());
   core->osts.setDiskFault(record.index, text(in.getStats().getDiskFault()));
+  core->cluster.ostCommits.registered(in);
   auto lease = kj::heap<OstLeaseRpc>(core, record.index, registration, std::move(peer));
   core->osts.holdLease(record.index);
   KJ_DEFER(core->osts.releaseLease(record.index, registration));
@@ -377,8 +384,20 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
             "{} may still be served at {}; two copies of a target must not run at the same time",
             ostName(core->leader.fsname, record.index), hostPortText({there.host, there.ports[0]})));
   }
+  using Loss = OstCommitTracker::Loss;
+  const Loss loss = core->cluster.ostCommits.lossOf(in);
+  if (loss == Loss::kSingleCopies && !op.olderCopy)
+    co_return refuse(ESTALE, ostName(core->leader.fsname, record.index) + kOstHasGoneBack);
+  // The OSS must first erase its resync cursors.
+  if (loss == Loss::kReplicas && core->leader.mdtIndex == 0 && !in.getLostRecords()) {
+    encodeRefusal(Refusal{EUCLEAN,
+                          "its disk was restored from an image, or has dropped writes; all its "
+                          "replicas will be resynced"},
+                  results);
+    co_return false;
+  }
   const ChainService::Arrival arrival(core->cluster.chains, record.index);
-  auto preparing = core->cluster.chains.prepare(op);
+  auto preparing = core->cluster.chains.prepare(op, loss != Loss::kNothing);
   if (const Refusal busy = co_await preparing; busy.error != 0) {
     encodeRefusal(busy, results);
     co_return false;

@@ -36,4 +36,10 @@ Result<Outcome> run(const RegisterOstOp& op, const Command&, Txn& txn) {
   return Outcome{.value = ost.chainVersion};
 }
 
+Result<Outcome> run(const StoreOstCommitsOp& op, const Command&, Txn& txn) {
+  if (op.osts.size() > kOstCommitsPerCommandMax) return Errno(EINVAL);
+  for (const auto& ost : op.osts) txn.put(ostCommitsKey(ost.index), encodeOstCommits(ost));
+  return Outcome{};
+}
+
 }  // namespace trainfs::mds

@@ -1,14 +1,14 @@
-#include "mds/state/store/written_pages.h"
+#include "lmdb/written_pages.h"
 
-#include <algorithm>
 #include <string>
+#include <utility>
 
 #include "trainfs/base/codec.h"
 
-namespace trainfs::mds {
+namespace trainfs {
 namespace {
 
-constexpr size_t kFreeListHeadBytes = 65'536;  // names more pages than a commit of the MDS takes
+constexpr size_t kFreeListHeadBytes = 65'536;  // names more pages than a usual commit takes
 
 // A record of the free list has a transaction as its key. Its value is a count and that many pages.
 std::vector<uint64_t> pagesOfFreeRecord(std::string_view value, const LmdbMeta& meta) {
@@ -37,12 +37,19 @@ std::vector<uint64_t> pagesFreedBy(MDB_txn* txn, const LmdbMeta& meta) {
 
 }  // namespace
 
+std::vector<uint64_t> WrittenPages::listFree(const LmdbMeta& last) {
+  std::vector<uint64_t> pages;
+  pages_.tree(last, LmdbTable::kFreeList, PageAccess::kScrub).scan("", "", [&](auto, auto value) {
+    for (const uint64_t page : pagesOfFreeRecord(value, last)) pages.push_back(page);
+    return true;
+  });
+  return pages;
+}
+
 void WrittenPages::prepare(const LmdbMeta& last) {
   if (isFree_.empty()) {
     std::vector<bool> isFree(last.lastPage + 1);
-    pages_.tree(last, LmdbTable::kFreeList, PageAccess::kScrub).forEach("", [&](auto, auto value) {
-      for (const uint64_t page : pagesOfFreeRecord(value, last)) isFree[page] = true;
-    });
+    for (const uint64_t page : listFree(last)) isFree[page] = true;
     isFree_ = std::move(isFree);
   }
   const LmdbTree list = pages_.tree(last, LmdbTable::kFreeList, PageAccess::kFromDisk);
@@ -51,9 +58,9 @@ void WrittenPages::prepare(const LmdbMeta& last) {
   list.get(std::string(sizeof(uint64_t), '\xff'));
 }
 
-void WrittenPages::recordCommit(MDB_txn* txn, const LmdbMeta& meta) {
+std::vector<uint64_t> WrittenPages::recordCommit(MDB_txn* txn, const LmdbMeta& meta) {
   isFree_.resize(meta.lastPage + 1, true);
-  const auto freed = pagesFreedBy(txn, meta);
+  auto freed = pagesFreedBy(txn, meta);
   for (const uint64_t page : freed)
     if (!isFree_[page]) pages_.verify(page, PageAccess::kFromDisk);
   std::vector<uint64_t> written;
@@ -65,11 +72,9 @@ void WrittenPages::recordCommit(MDB_txn* txn, const LmdbMeta& meta) {
       return true;
     });
   for (const uint64_t page : freed) isFree_[page] = true;
-  std::ranges::sort(written);
-  for (size_t begin = 0, end = 0; begin < written.size(); begin = end) {
-    while (end < written.size() && written[end] - written[begin] == end - begin) ++end;
-    pages_.recordWritten(written[begin], end - begin);
-  }
+  forEachRunOfPages(std::move(written),
+                    [&](uint64_t first, uint64_t count) { pages_.recordWritten(first, count); });
+  return freed;
 }
 
 uint64_t WrittenPages::countReusable(const LmdbMeta& last, uint64_t pinned) {
@@ -83,4 +88,4 @@ uint64_t WrittenPages::countReusable(const LmdbMeta& last, uint64_t pinned) {
   return count;
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs

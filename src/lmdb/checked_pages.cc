@@ -1,4 +1,4 @@
-#include "mds/state/store/checked_pages.h"
+#include "lmdb/checked_pages.h"
 
 #include <sys/mman.h>
 #include <unistd.h>
@@ -7,12 +7,12 @@
 #include <ctime>
 #include <string>
 
-namespace trainfs::mds {
+namespace trainfs {
 namespace {
 
 constexpr size_t kSeenPagesMax = 16'384;
 constexpr uint64_t kSeenPeriodsPerSecond = 10, kSeenPeriodBits = 24;
-constexpr const char* kWrongPageSum = "does not match its checksum";
+constexpr const char* kWrongPageChecksum = "does not match its checksum";
 constexpr const char* kUnreadablePage = "cannot be read";
 
 uint64_t seenNow(uint64_t page) {
@@ -25,10 +25,10 @@ uint64_t seenNow(uint64_t page) {
 
 }  // namespace
 
-CheckedPages::CheckedPages(size_t pageBytes, PageSums& sums)
+CheckedPages::CheckedPages(size_t pageBytes, PageChecksums& checksums)
     : pageBytes_(pageBytes),
       systemPageBytes_(sysconf(_SC_PAGESIZE)),
-      sums_(sums),
+      checksums_(checksums),
       seen_(kSeenPagesMax) {}
 
 // LMDB does not reveal the address of its map, but it returns the address of the first key. The
@@ -44,8 +44,8 @@ void CheckedPages::findMap(MDB_txn* txn, const LmdbMeta& meta) {
     const auto at = static_cast<off_t>(page * pageBytes_);
     if (pread(fd, content.data(), pageBytes_, at) != std::ssize(content))
       throw CorruptPage(page, kUnreadablePage);
-    if (sums_.check(page, content, true) == PageSums::Verdict::kWrong)
-      throw CorruptPage(page, kWrongPageSum);
+    if (checksums_.check(page, content, true) == PageChecksums::Verdict::kWrong)
+      throw CorruptPage(page, kWrongPageChecksum);
     return content;
   });
   MDB_cursor* cursor = nullptr;
@@ -81,21 +81,21 @@ bool CheckedPages::verify(uint64_t page, PageAccess access) {
   // A plain access to a bad sector would end the process with SIGBUS.
   if (mayWait && madvise(aligned, pageBytes_, MADV_POPULATE_READ) != 0 && errno == EFAULT)
     throw CorruptPage(page, kUnreadablePage);
-  const auto verdict = sums_.check(page, content, mayWait);
-  if (verdict == PageSums::Verdict::kWrong) {
+  const auto verdict = checksums_.check(page, content, mayWait);
+  if (verdict == PageChecksums::Verdict::kWrong) {
     seen.store(0, std::memory_order_relaxed);
-    throw CorruptPage(page, kWrongPageSum);
+    throw CorruptPage(page, kWrongPageChecksum);
   }
-  if (verdict == PageSums::Verdict::kUnknown && access == PageAccess::kScrub)
-    sums_.record(page, content, pageBytes_);
+  if (verdict == PageChecksums::Verdict::kUnknown && access == PageAccess::kScrub)
+    checksums_.record(page, content, pageBytes_);
   seen.store(seenNow(page), std::memory_order_relaxed);
   return true;
 }
 
 void CheckedPages::recordWritten(uint64_t firstPage, uint64_t count) {
-  sums_.record(firstPage, {map_ + firstPage * pageBytes_, count * pageBytes_}, pageBytes_);
+  checksums_.record(firstPage, {map_ + firstPage * pageBytes_, count * pageBytes_}, pageBytes_);
   for (uint64_t page = firstPage; page < firstPage + count; ++page)
     seen_[page % kSeenPagesMax].store(seenNow(page), std::memory_order_relaxed);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs

@@ -1,5 +1,5 @@
 // Finds the pages that an LMDB commit has written and replaced. LMDB writes only to pages that were
-// free, so this keeps one bit for each page. Belongs to the writer of lmdb_store.
+// free, so this keeps one bit for each page. Belongs to the writer.
 #pragma once
 
 #include <lmdb.h>
@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "mds/state/store/checked_pages.h"
+#include "lmdb/checked_pages.h"
 
-namespace trainfs::mds {
+namespace trainfs {
 
 // Throws CorruptPage.
 class WrittenPages {
@@ -20,7 +20,10 @@ class WrittenPages {
   void prepare(const LmdbMeta& last);
   // Verifies each page that the commit has replaced, so that no damage moves to a page with a new
   // checksum. Then records the checksums of the new pages. `txn` reads the commit.
-  void recordCommit(MDB_txn* txn, const LmdbMeta& meta);
+  // Returns the pages that the commit has freed.
+  std::vector<uint64_t> recordCommit(MDB_txn* txn, const LmdbMeta& meta);
+  // Reads the whole free list, in no particular order.
+  std::vector<uint64_t> listFree(const LmdbMeta& last);
   // The number of pages that the transactions before `pinned` have freed.
   uint64_t countReusable(const LmdbMeta& last, uint64_t pinned);
 
@@ -29,4 +32,4 @@ class WrittenPages {
   std::vector<bool> isFree_;  // empty until the first transaction
 };
 
-}  // namespace trainfs::mds
+}  // namespace trainfs

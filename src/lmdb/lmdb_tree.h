@@ -6,31 +6,44 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 
-#include "mds/state/store/store.h"
+#include "lmdb/page_errors.h"
 
-namespace trainfs::mds {
-
-struct CorruptPage final : std::runtime_error {
-  explicit CorruptPage(uint64_t page, const char* wrong = "is not a valid page of the tree")
-      : std::runtime_error("page " + std::to_string(page) + " " + wrong) {}
-};
+namespace trainfs {
 
 // Throws NotInMemory at a page that it may not touch, and CorruptPage at an invalid one.
-class LmdbTree final : public View {
+class LmdbTree {
  public:
   static constexpr uint64_t kNoRoot = UINT64_MAX;  // of an empty tree
   using MayTouch = std::function<bool(uint64_t page)>;
+  using Visit = std::function<bool(std::string_view key, std::string_view value)>;
 
   // The tree's pages in `file` must not change while this exists. `pageBytes` is at least 32.
   LmdbTree(std::string_view file, size_t pageBytes, uint64_t root, MayTouch mayTouch)
       : file_(file), pageBytes_(pageBytes), root_(root), mayTouch_(std::move(mayTouch)) {}
 
-  std::optional<std::string_view> get(std::string_view key) const override;
-  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override;
+  std::optional<std::string_view> get(std::string_view key) const;
+  // Visits the keys from `from` on, while they start with `prefix` and `visit` returns true.
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const;
+  // The same, but it does not touch the pages of large values.
+  void scanKeys(std::string_view from, std::string_view prefix,
+                const std::function<bool(std::string_view key)>& visit) const;
+  void visitLast(const Visit& visit) const;
+
+  struct KeyRange {
+    std::string first;
+    std::optional<std::string> end;  // nothing: it has no limit
+
+    bool contains(std::string_view key) const { return key >= first && (!end || key < *end); }
+  };
+  struct Salvage {
+    std::function<void(std::string_view key, std::string_view value)> intact;
+    std::function<void(KeyRange keys)> lost;
+  };
+  // Reports the whole tree in ascending order, and goes on after a corrupt page.
+  void salvage(const Salvage& report) const;
 
   // What the changes of one transaction have taken from the leaf that they touched last.
   struct Shrinkage {
@@ -40,6 +53,8 @@ class LmdbTree final : public View {
   // Touches the pages that LMDB reads to replace or erase that key. These include the neighbours
   // of the leaf if LMDB may merge it with one.
   void touchForChange(std::string_view key, bool erases, Shrinkage& shrinkage) const;
+  // For a transaction whose changes are not in the order of their keys.
+  void touchForErase(std::string_view key) const;
   // From the root down, including the pages of large values. It enters a page only if `enter`
   // returns true, which it may do once for each.
   void visitPages(const std::function<bool(uint64_t page)>& enter) const;
@@ -52,6 +67,7 @@ class LmdbTree final : public View {
   class Cursor;
 
   std::string_view touch(uint64_t first, uint64_t count) const;
+  void salvage(uint64_t number, size_t depth, const KeyRange& keys, const Salvage& report) const;
 
   const std::string_view file_;
   const size_t pageBytes_;
@@ -59,4 +75,4 @@ class LmdbTree final : public View {
   const MayTouch mayTouch_;
 };
 
-}  // namespace trainfs::mds
+}  // namespace trainfs

@@ -1,10 +1,10 @@
-#include "mds/state/store/lmdb_tree.h"
+#include "lmdb/lmdb_tree.h"
 
 #include <array>
 #include <cstring>
 #include <vector>
 
-namespace trainfs::mds {
+namespace trainfs {
 namespace {
 
 // MDB_page and MDB_node. The header of a page is followed by the offsets of its nodes.
@@ -21,7 +21,7 @@ static_assert(sizeof(TreePageHeader) == 16 && sizeof(TreeNodeHeader) == 8);
 
 constexpr uint16_t kTreePageKindMask = 0x6f, kTreeBranch = 1, kTreeLeaf = 2;
 constexpr uint16_t kTreeValueOverflows = 1;  // the node has the number of the value's first page
-constexpr size_t kTreeDepthMax = 32;
+constexpr size_t kTreeDepthMax = 32, kTreeKeyBytesMax = 511;
 constexpr size_t kTreeOverflowCountOffset = 12;  // in the first page of a large value
 
 }  // namespace
@@ -73,6 +73,18 @@ class LmdbTree::Page {
     const auto node = field<TreeNodeHeader>(at);
     if (node.flags != kTreeValueOverflows) return std::nullopt;
     return field<uint64_t>(at + sizeof node + node.keyBytes);
+  }
+
+  // A page without a checksum may be corrupt although it has a valid header.
+  bool isAscendingWithin(const KeyRange& keys) const {
+    std::string_view last;
+    for (size_t i = 0; i < size_; ++i) {
+      const auto next = key(i);
+      if (i == 0 && !isLeaf_) continue;
+      if (next <= last || next.size() > kTreeKeyBytesMax || !keys.contains(next)) return false;
+      last = next;
+    }
+    return true;
   }
 
   // In a leaf, the first key that is not less than `wanted`, or size(). In a branch, the child that
@@ -194,6 +206,55 @@ void LmdbTree::scan(std::string_view from, std::string_view prefix, const Visit&
       return;
 }
 
+void LmdbTree::scanKeys(std::string_view from, std::string_view prefix,
+                        const std::function<bool(std::string_view)>& visit) const {
+  if (root_ == kNoRoot) return;
+  for (Cursor cursor(*this, from); !cursor.isPastLeaf() || cursor.enterNextLeaf(); cursor.advance())
+    if (const auto key = cursor.key(); !key.starts_with(prefix) || !visit(key)) return;
+}
+
+void LmdbTree::visitLast(const Visit& visit) const {
+  if (root_ == kNoRoot) return;
+  const Page leaf = Cursor(*this, std::string(kTreeKeyBytesMax, '\xff')).leaf();
+  visit(leaf.key(leaf.size() - 1), leaf.value(*this, leaf.size() - 1));
+}
+
+void LmdbTree::salvage(const Salvage& report) const {
+  if (root_ != kNoRoot) salvage(root_, 0, {}, report);
+}
+
+void LmdbTree::salvage(uint64_t number, size_t depth, const KeyRange& keys,
+                       const Salvage& report) const {
+  Page page;
+  try {
+    page = Page(*this, number);
+    if (depth == kTreeDepthMax || !page.isAscendingWithin(keys)) throw CorruptPage(number);
+  } catch (const CorruptPage&) {
+    return report.lost(keys);
+  }
+  for (size_t i = 0; i < page.size(); ++i) {
+    if (!page.isLeaf()) {
+      KeyRange below = keys;
+      if (i > 0) below.first = page.key(i);
+      if (i + 1 < page.size()) below.end = page.key(i + 1);
+      salvage(page.child(i), depth + 1, below, report);
+      continue;
+    }
+    const std::string key(page.key(i));
+    std::optional<std::string_view> value;
+    try {
+      value = page.value(*this, i);
+    } catch (const CorruptPage&) {
+      report.lost({key, key + '\0'});
+    }
+    if (value) report.intact(key, *value);
+  }
+}
+
+void LmdbTree::touchForErase(std::string_view key) const {
+  if (root_ != kNoRoot) Cursor(*this, key).touchNeighbours();
+}
+
 // LMDB rebalances a leaf that is less than a quarter full.
 void LmdbTree::touchForChange(std::string_view key, bool erases, Shrinkage& shrinkage) const {
   if (root_ == kNoRoot) return;
@@ -243,4 +304,4 @@ uint64_t LmdbTree::offsetOfFirstKey(uint64_t root,
   throw CorruptPage(root);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs

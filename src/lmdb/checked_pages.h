@@ -1,5 +1,5 @@
 // Reads the pages of an LMDB environment, and verifies each against its checksum before its use.
-// Knows which of them are in the page cache. Belongs to lmdb_store. Any thread.
+// Knows which of them are in the page cache. Any thread.
 #pragma once
 
 #include <lmdb.h>
@@ -8,11 +8,11 @@
 #include <cstdint>
 #include <vector>
 
-#include "mds/state/store/lmdb_tree.h"
-#include "mds/state/store/page_sums.h"
+#include "lmdb/lmdb_tree.h"
+#include "lmdb/page_checksums.h"
 #include "process/lmdb_pages.h"
 
-namespace trainfs::mds {
+namespace trainfs {
 
 enum class LmdbTable : uint8_t { kFreeList, kRecords };  // as LMDB numbers them
 
@@ -26,10 +26,12 @@ enum class PageAccess : uint8_t {
 // Throws CorruptPage, and so do its trees.
 class CheckedPages {
  public:
-  CheckedPages(size_t pageBytes, PageSums& sums);
+  CheckedPages(size_t pageBytes, PageChecksums& checksums);
 
   // Before the first tree of each commit is read. `txn` reads that commit.
   void findMap(MDB_txn* txn, const LmdbMeta& meta);
+  // In place of findMap(), for a file that the caller has mapped.
+  void useMap(const char* map) { map_ = map; }
   // False if the system does not reveal what is in memory.
   bool knowsMemory() const { return knowsMemory_; }
 
@@ -42,7 +44,7 @@ class CheckedPages {
  private:
   const size_t pageBytes_;
   const size_t systemPageBytes_;
-  PageSums& sums_;
+  PageChecksums& checksums_;
   std::atomic<const char*> map_ = nullptr;
   std::atomic<bool> knowsMemory_ = false;
   // The pages that were verified in memory, each with the period in which it was. This saves most
@@ -50,4 +52,4 @@ class CheckedPages {
   std::vector<std::atomic<uint64_t>> seen_;
 };
 
-}  // namespace trainfs::mds
+}  // namespace trainfs

@@ -1,0 +1,45 @@
+# A running OSS rebuilds a damaged index. Its replicas recover by themselves, without a copy of their data. Single copies that have
+# lost their checksums give EIO until they are overwritten or the operator accepts them.
+# Sanitized: the index is read, written and reopened while it is damaged
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/replication.sh
+. "$ROOT/test/lib/harness/replication.sh"
+cluster_without mds-replicas manager # Only an OSS fails.
+start_racks 3
+create() { # COPIES NAME
+  until_true 60 "$tfs" setstripe --copies "$1" -c 1 -i 0 "$mnt/$2"
+  put_at 0 192K "$2"
+}
+create 3 replicated
+for name in accepted overwritten; do create 1 $name; done
+await_settled
+
+freeze ost0
+python3 -m replicas corrupt-record "$(replicas_of "$mnt/accepted")" checksum
+thaw
+is_rebuilt() { reads_back replicated && grep -q "rebuilt the damaged index.* 3 objects" "$cluster/log/ost0.log"; }
+"$tfs" scrub start 0 "$mnt"
+until_true 60 is_rebuilt
+reports_corruption() { grep -q "2 corrupt" <("$tfs" health "$mnt" || true); }
+until_true 120 reports_corruption
+expect 0 metric ost0 trainfs_ost_resync_received_bytes_total
+fails_with "Input/output error" dd if="$mnt/accepted" of=/dev/null bs=1M iflag=direct
+put 100K overwritten
+reads_back overwritten
+
+minicluster stop ost0
+start_with ost0 --recompute-checksums
+until_true 60 "$tfs" scrub start --wait "$mnt"
+await_healthy
+
+echo "-- a crashed head whose disk has cut an open object"
+put_at 0 192K replicated
+python3 -c 'import os, sys
+os.write(os.open(sys.argv[1], os.O_WRONLY | os.O_DIRECT), open(sys.argv[2], "rb").read())' {"$mnt","$WORK/model"}/replicated
+replica=$(replicas_of "$mnt/replicated" ost0)
+minicluster kill ost0
+truncate -s 64K "$replica"
+minicluster start ost0
+all_reads_back
+until_true 60 cmp -s "$replica" "$WORK/model/replicated"
