@@ -74,8 +74,7 @@ Replica::Replica(ReplicaStorage& storage, ReplicaPeers& peers, kj::Timer& timer,
                 .send = std::bind_front(&Replica::sendLetter, this),
                 .compact = [this] { compact(); }}),
       damage_(storage.store().damage()),
-      gate_(now() + options.startWait, storage.hasMark(ReplicaMark::kIncomplete)),
-      termSkip_(gate_.justStarted(now()), options.seed),
+      standing_(storage, consensus_, now(), {options.self.id, options.seed, options.startWait}),
       scrub_(storage, consensus_, timer, options.self.id,
              {.serves = [this] { return isServing(); },
               .applied = [this] { return applied_; },
@@ -86,7 +85,6 @@ Replica::Replica(ReplicaStorage& storage, ReplicaPeers& peers, kj::Timer& timer,
               .sendDigest = [this](auto& to, auto digest) {
                 post(to, {.head = idleHead(), .scrubDigest = digest});
               }}),
-      isForked_(storage.hasMark(ReplicaMark::kForked)),
       tasks_(*this) {
   start();
   tasks_.add(announceLog());
@@ -186,17 +184,17 @@ void Replica::post(const Member& to, ReplicaLetter letter) {
   letter.from = options_.self;
   letter.sent.term = term();
   letter.keepFrom = catchUp_.keepFrom();
-  letter.standing = {
-      .last = positionAt(consensus_.lastIndex()),
-      .match = positionAt(consensus_.matchIndex(to.id)),
-      .justStarted = gate_.justStarted(now()),
-      .isFitToLead = storage_.room() == Room::kPlenty && !isDamaged() && !gate_.isIncomplete()};
+  letter.standing = standing_.forPeer(now(), to.id);
   peers_.send(to, std::move(letter));
 }
 
 void Replica::receive(ReplicaLetter letter) {
   if (!takesPart()) return;
-  noteStanding(letter);
+  standing_.notePeer(now(), letter.from.id, letter.standing);
+  if (letter.standing)
+    scrub_.notePeer(letter.from.id);
+  else
+    scrub_.noteOlderPeer(letter.from.id);
   if (letter.head == idleHead()) {
     auto leader = consensus_.leader();
     if (!leader || letter.sent.term != term() || isDamaged()) return;
@@ -204,27 +202,24 @@ void Replica::receive(ReplicaLetter letter) {
     if (letter.scrubDigest && isLeader()) scrub_.receive(letter.from.id, *letter.scrubDigest);
     return;
   }
-  if (!admitsBallot(letter)) return;
+  if (!standing_.admits(now(), letter.from.id, letter.head)) return;
   auto effects = consensus_.receive(now(), letter.from, letter.head, std::move(letter.entries));
   if (!effects) {
     spdlog::warn("ignoring an invalid Raft message from the replica at {}", letter.from.address);
     return;
   }
-  if (effects->forked) return noteFork(letter.from);
+  if (effects->forked) {
+    standing_.noteFork(letter.from);
+    return noteRole();
+  }
   auto leader = consensus_.leader();
   if (leader && leader->id == letter.from.id && letter.sent.term == term()) {
     lastSent_[letter.from.id] = letter.sent;
     catchUp_.follow(letter.keepFrom);
-    if (letter.standing && hasLost(letter.standing->match)) {
-      // libraft never sends an entry again that was acknowledged.
-      spdlog::error("this replica has lost log entries that it acknowledged; was its disk restored?");
-      storage_.setMark(ReplicaMark::kIncomplete, true);
-      storage_.saveVote({term(), leader->id});
+    // libraft never sends an entry again that was acknowledged.
+    if (!standing_.noteLeader(leader->id, letter.standing, letter.head))
       return noteCopyFrom(leader->id);
-    }
-    gate_.noteLeader(term(),
-                     letter.standing ? letter.standing->last.index : leaderIndexOf(letter.head));
-    openGateIfCaughtUp();
+    standing_.freeVoteIfCaughtUp(now(), applied_, elected_);
   }
   if (consensus_.isLeader()) {
     auto& heard = heard_[letter.from.id];
@@ -298,7 +293,7 @@ void Replica::noteRole() {
   bool elected = leads && applied_ >= servesFrom_;
   serving_ = serving_ && elected;
   const bool wasElected = std::exchange(elected_, elected);
-  openGateIfCaughtUp();
+  if (takesPart()) standing_.freeVoteIfCaughtUp(now(), applied_, elected_);
   if (wasElected == elected) return;
   changed_.notify();
   heardMore_.notify();
@@ -350,57 +345,9 @@ kj::Promise<void> Replica::watchTime() {
 
 // ---- storage that is damaged, incomplete or full ----
 
-void Replica::noteStanding(const ReplicaLetter& letter) {
-  const bool justStarted = letter.standing && letter.standing->justStarted;
-  if (!justStarted) gate_.noteRunningPeer();
-  if (consensus_.isLeader() || leader())
-    termSkip_.noteLeader();
-  else
-    termSkip_.notePeer(letter.from.id, justStarted);
-  consensus_.skipTerms(termSkip_.count(consensus_.voters()));
-  if (letter.standing && letter.standing->isFitToLead)
-    fitToLead_.insert(letter.from.id);
-  else
-    fitToLead_.erase(letter.from.id);
-  if (!letter.standing) return scrub_.noteOlderPeer(letter.from.id);
-  gate_.noteLog(now(), letter.from.id, letter.standing->last);
-  scrub_.notePeer(letter.from.id);
-}
-
-// A candidate counts its own vote, so it must not take the others' either.
-bool Replica::admitsBallot(const ReplicaLetter& letter) {
-  const auto ballot = gate_.isOpen(now()) ? std::nullopt : ballotOf(letter.head);
-  if (!ballot) return true;
-  if (ballot->candidate) gate_.noteLog(now(), letter.from.id, *ballot->candidate);
-  auto others = consensus_.voterIds();
-  std::erase(others, options_.self.id);
-  return gate_.admits(now(), ballot->candidate.value_or(positionAt(consensus_.lastIndex())), others);
-}
-
-bool Replica::hasLost(const LogPosition& acknowledged) const {
-  const uint64_t own = consensus_.termOf(acknowledged.index);
-  return acknowledged.index > consensus_.lastIndex() ||
-         (own != 0 && acknowledged.term != 0 && own != acknowledged.term);
-}
-
-void Replica::noteFork(const Member& leader) {
-  spdlog::error("the leader at {} lacks committed log entries that this replica has; this replica "
-                "keeps them, and no longer votes or serves; see 'tfs health'", leader.address);
-  storage_.setMark(ReplicaMark::kForked, true);
-  isForked_ = true;
-  noteRole();
-}
-
-void Replica::openGateIfCaughtUp() {
-  if (gate_.isOpen(now()) || !takesPart()) return;
-  if (!elected_ && !gate_.hasCaughtUp(positionAt(applied_))) return;
-  if (gate_.isIncomplete()) storage_.setMark(ReplicaMark::kIncomplete, false);
-  gate_ = VoteGate({}, false);
-}
-
 // Otherwise the replicas would learn of each other only from their requests for votes.
 kj::Promise<void> Replica::announceLog() {
-  while (!gate_.isOpen(now())) {
+  while (!standing_.hasFreeVote(now())) {
     co_await timer_.afterDelay(options_.electionTimeout.count() * 3 / 4 * kj::MILLISECONDS);
     if (leader() || !takesPart()) continue;
     for (auto& member : members())
@@ -410,7 +357,7 @@ kj::Promise<void> Replica::announceLog() {
 
 void Replica::yieldIfFull() {
   if (!isLeader() || storage_.room() == Room::kPlenty || now() < mayYieldAt_) return;
-  if (!fitToLead_.contains(successor(0)) || !handOver(0)) return;
+  if (!standing_.isFitToLead(successor(0)) || !handOver(0)) return;
   mayYieldAt_ = now() + kYieldPause;
   spdlog::warn("asking another replica to lead, because this one's store is full");
 }
@@ -426,17 +373,7 @@ kj::Promise<void> Replica::watchRoom() {
 }
 
 ReplicaCondition Replica::condition() const {
-  auto with = [&](ReplicaFault fault, std::string detail) {
-    return ReplicaCondition{fault, std::move(detail), storage_.room() != Room::kPlenty};
-  };
-  if (isForked_) return with(ReplicaFault::kForked, "it has committed changes that the leader lacks");
-  if (damage_.isFound())
-    return with(ReplicaFault::kDamaged, "its store is corrupt: " + damage_.reason());
-  if (gate_.isIncomplete())
-    return with(ReplicaFault::kIncomplete, "it may have lost log entries that it acknowledged");
-  if (isLeader() && scrub_.isUndecided())
-    return with(ReplicaFault::kDiverged, "the replicas' records differ, and no majority agrees");
-  return with(ReplicaFault::kNone, "");
+  return standing_.condition(isLeader() && scrub_.isUndecided());
 }
 
 // ---- what the leader is asked ----
@@ -595,7 +532,7 @@ bool Replica::hears(const Members& members) const {
 
 ReplicaId Replica::successor(ReplicaId wanted) const {
   auto rank = [&](ReplicaId id) {
-    return std::pair(fitToLead_.contains(id), consensus_.matchIndex(id));
+    return std::pair(standing_.isFitToLead(id), consensus_.matchIndex(id));
   };
   ReplicaId best = 0;
   for (auto& member : members()) {

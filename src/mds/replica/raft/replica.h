@@ -9,7 +9,6 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -18,9 +17,8 @@
 #include "mds/replica/log/replica_storage.h"
 #include "mds/replica/raft/catch_up.h"
 #include "mds/replica/raft/consensus.h"
+#include "mds/replica/raft/replica_standing.h"
 #include "mds/replica/raft/store_scrub.h"
-#include "mds/replica/raft/vote_gate.h"
-#include "protocol/status/replica_condition.h"
 
 namespace trainfs::mds {
 
@@ -98,7 +96,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   kj::Promise<void> changed() { return changed_.wait(); }  // any of the above
 
   ReplicaCondition condition() const;  // without the sizes
-  bool isLeader() const { return consensus_.isLeader() && !isForked_; }
+  bool isLeader() const { return consensus_.isLeader() && !standing_.isForked(); }
   std::optional<Member> leader() const { return consensus_.leader(); }
   uint64_t appliedIndex() const { return applied_; }
   uint64_t term() const { return consensus_.vote().term; }
@@ -161,14 +159,8 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   void compact();
   kj::Promise<void> watchTime();
 
-  bool takesPart() const { return !copyFrom_ && !isForked_; }
-  LogPosition positionAt(uint64_t index) const { return {index, consensus_.termOf(index)}; }
+  bool takesPart() const { return !copyFrom_ && !standing_.isForked(); }
   void post(const Member& to, ReplicaLetter letter);  // adds the sender and its standing
-  void noteStanding(const ReplicaLetter& letter);
-  bool admitsBallot(const ReplicaLetter& letter);
-  bool hasLost(const LogPosition& acknowledged) const;
-  void noteFork(const Member& leader);
-  void openGateIfCaughtUp();
   kj::Promise<void> announceLog();
   void yieldIfFull();
   kj::Promise<void> watchRoom();
@@ -195,11 +187,8 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   Consensus consensus_;
   CatchUp catchUp_;
   StoreDamage& damage_;
-  VoteGate gate_;
-  TermSkip termSkip_;
+  ReplicaStanding standing_;
   StoreScrub scrub_;
-  bool isForked_ = false;
-  std::set<ReplicaId> fitToLead_;
   Consensus::Instant mayYieldAt_{};
 
   // The log's end, as far as it is not applied yet; the rest is the storage's.
