@@ -159,3 +159,4 @@ echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents
 expect written cat "$mnt/new/file"
+expect "" find "$cluster" -name data.damaged

@@ -9,6 +9,7 @@ disk_damage.py damage STORE IMAGE FILE FAULT SEED     prints what it has done
 
 import itertools
 import shutil
+import struct
 import subprocess
 import sys
 import tomllib
@@ -72,10 +73,24 @@ def _candidates(store, image, name, fault):
     return paths
 
 
+def _offsets_in_use(index):
+    """Of the meta, branch and leaf pages of an LMDB file. Most other pages of a small index are free."""
+    metas = [struct.unpack_from("<80xQ40xQ8xQ", index, at) for at in (0, PAGE)]
+    *roots, _ = max(metas, key=lambda meta: meta[-1])
+    offsets = [0, PAGE] + [root * PAGE for root in roots if root * PAGE < len(index)]
+    for at in offsets:
+        flags, end = struct.unpack_from("<10xHH", index, at)
+        for (node,) in struct.iter_unpack("<H", index[at + 16 : at + end] if flags == 1 else b""):
+            offsets.append(int.from_bytes(index[at + node : at + node + 6], "little") * PAGE)
+    return offsets
+
+
 def _damage_file(path, old, fault, random):
     """Flips a bit if the fault would change nothing."""
     intact = path.read_bytes()
     pages = {at: page for at in range(0, len(intact), PAGE) if (page := intact[at : at + PAGE]).strip(b"\0")}
+    if path.match("index/data.mdb"):
+        pages = {at: pages[at] for at in _offsets_in_use(intact) if at in pages}
     # The pages that have changed are the likeliest to be in use.
     at = random.choice([at for at, page in pages.items() if page != old[at : at + PAGE]] or list(pages))
     content, length = bytearray(intact), len(pages[at])

@@ -282,7 +282,7 @@ TEST_CASE("a garbage record does not destroy the objects of a file that has them
   REQUIRE(ost.registerOst() == 0);
   Client a(fixture, "a");
   a.open();
-  const auto kept = objectsOf(fixture, a.create("kept")).at(0).inode;
+  const InodeId kept{a.create("kept")};
   const auto removed = objectsOf(fixture, a.create("removed"));
   {
     const auto txn = fixture.store.begin();

@@ -219,6 +219,17 @@ TEST_CASE("the commits of a program without checksums are not damage") {
   }
 }
 
+TEST_CASE("the stored forms of an unverified record and of the start file are read") {
+  const auto record = decodeRecord(std::string("\1\2\0\0\0\0\0\0\1", 9) + std::string(15, '\0'));
+  CHECK((record && record->record.unverified));
+  const auto starts = decodeKnownStarts(std::string(
+      "\x01\x02\x00\x00\x00\x8c\x04\xac\x8c\x78\xcb\x8d\xeb\x8c\x04\xac\x8c\x78\xcb\x8d\xeb\x00\x00"
+      "\x00\x00\x00\x00\x00\x00\x01\x00\x0c\x90\xb4\x55\x31\x6d\x35\x8c\x0c\x90\xb4\x55\x31\x6d\x35"
+      "\x8c\x00\x00\x00\x00\x00\x00\x00\x00\x0f\x7a\x98\x7a\x76\xc5\x85\x1f",
+      63));
+  CHECK(starts.value_or(KnownStarts())[0].stored.accepted == 0xeb8dcb788cac048c);
+}
+
 TEST_CASE("an object that was set aside stays for a week") {
   const test::TempDir target;
   const std::string name = objectIdHex(objectNumber(1));
