@@ -9,7 +9,7 @@
 
 #include "mds/replica/log/replica_storage.h"
 #include "mds/replica/raft/consensus.h"
-#include "mds/replica/raft/vote_gate.h"
+#include "mds/replica/raft/standing/vote_gate.h"
 #include "protocol/status/replica_condition.h"
 
 namespace trainfs::mds {

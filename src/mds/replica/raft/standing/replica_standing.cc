@@ -1,4 +1,4 @@
-#include "mds/replica/raft/replica_standing.h"
+#include "mds/replica/raft/standing/replica_standing.h"
 
 #include <utility>
 
