@@ -63,7 +63,9 @@ echo "-- the only holder of its own objects needs no copy, and a move takes the 
 "$tfs" migrate -q -o 1 "$mnt/pairs/log"
 expect "$(layout_of "$mnt/pairs/log" | grep start=)" grep start= <(layout_of "$other/pairs/late")
 cmp "$mnt/pairs/log" "$other/pairs/late"
+minicluster remount "$other" # A removed clone stays a holder until its last close has reached the MDS.
 rm "$mnt/pairs/late"
+sync "$mnt/pairs"
 generation=$("$tfs" getstripe -g "$mnt/pairs/log")
 append "$mnt/pairs/log"
 expect "$generation" "$tfs" getstripe -g "$mnt/pairs/log"
