@@ -9,7 +9,6 @@
 #include <chrono>
 #include <future>
 #include <map>
-#include <set>
 #include <string>
 
 #include "oss/store/index/index_rebuild.h"
@@ -28,11 +27,8 @@ class IndexRepairs {
     const auto rebuild = [damage, mapBytes, directory = ost.directory](TargetLock /*held*/) {
       try {
         rebuildIndex(directory + "/index", damage, mapBytes);
-        return true;
       } catch (const std::runtime_error& error) {
-        spdlog::error("{}; until the server restarts, what needs that page fails with EIO",
-                      error.what());
-        return false;
+        spdlog::error("{}", error.what());
       }
     };
     running_[ost.directory] = std::async(std::launch::async, rebuild, std::move(lock));
@@ -45,14 +41,20 @@ class IndexRepairs {
         ++at;
         continue;
       }
-      if (!at->second.get()) failed_.insert(at->first);
+      at->second.get();
+      BackOff& backOff = backOffs_[at->first];
+      backOff.until = std::chrono::steady_clock::now() + backOff.next;
+      backOff.next = std::min<std::chrono::minutes>(2 * backOff.next, std::chrono::days(1));
       at = running_.erase(at);
     }
   }
 
   // By the directory of the target.
   bool isRunning(const std::string& directory) const { return running_.contains(directory); }
-  bool hasFailed(const std::string& directory) const { return failed_.contains(directory); }
+  // Each rebuild restarts the other targets, so a disk that keeps failing waits ever longer.
+  std::chrono::steady_clock::time_point nextAllowed(const std::string& directory) {
+    return backOffs_[directory].until;
+  }
 
   kj::Promise<void> untilOneEnds(kj::Timer& timer) const {
     if (running_.empty()) return kj::NEVER_DONE;
@@ -64,8 +66,13 @@ class IndexRepairs {
   }
 
  private:
-  std::map<std::string, std::future<bool>> running_;
-  std::set<std::string> failed_;
+  struct BackOff {
+    std::chrono::steady_clock::time_point until;
+    std::chrono::minutes next{1};
+  };
+
+  std::map<std::string, std::future<void>> running_;
+  std::map<std::string, BackOff> backOffs_;
 };
 
 }  // namespace trainfs::oss

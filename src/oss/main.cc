@@ -173,10 +173,20 @@ std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock, boo
   requireIndexOfObjects(directory);
   ost->affiliation = Affiliation(directory);
   std::string note = std::string(VerifierNote::kDirectory) + "/" + ost->target.uuid;
-  ost->index = std::make_unique<ObjectIndex>(directory + "/index", note, bootOfMachine(), olderCopy,
-                                             mapBytes);
   // The index and the objects of a copy may be from different times.
-  if ((olderCopy || ost->index->hasLostRecords()) && !ChainMarks::eraseAllCursors(*ost->index))
+  const auto openIndex = [&] {
+    ost->index = std::make_unique<ObjectIndex>(directory + "/index", note, bootOfMachine(),
+                                               olderCopy, mapBytes);
+    return !(olderCopy || ost->index->hasLostRecords()) ||
+           ChainMarks::eraseAllCursors(*ost->index).ok();
+  };
+  bool isReady = openIndex();
+  if (const auto damage = ost->index->damage(); !damage.empty()) {
+    ost->index = nullptr;
+    rebuildIndex(directory + "/index", damage, mapBytes);
+    isReady = openIndex();
+  }
+  if (!isReady)
     throw std::runtime_error(directory + "/index: cannot erase the progress of resyncs");
   ost->unclean = ost->index->foundUnclean();
   return ost;
@@ -221,7 +231,7 @@ std::vector<std::unique_ptr<Ost>> openOsts(const Config& config, const TargetDev
     auto ost = several ? tryOpenOst(devices, name, lock, olderCopy, mapBytes[i])
                        : openOst(devices.directoryOf(name), lock, olderCopy, mapBytes[i]);
     if (!ost) continue;
-    ost->mayRebuildIndex = !earlier.repairs.hasFailed(ost->directory);
+    ost->nextIndexRebuild = earlier.repairs.nextAllowed(ost->directory);
     if (opened.insert(name).second && config.recomputeChecksums) recomputeChecksums(*ost);
     for (const auto& other : osts) {
       if (other->target.fsname != ost->target.fsname)

@@ -108,7 +108,7 @@ class OstFault(StoreFault):
             self.cluster.start(self.ost)
 
     def recover(self):
-        self.scrub(self.ost)  # It reads every page of the index.
+        self.scrub(self.ost)  # It reads every record of the index.
         self.cluster.await_health()
 
 

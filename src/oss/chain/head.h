@@ -123,7 +123,8 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<Status> vote(ObjectId object);
   Task<uint64_t> voteOn(Vote& vote, BlockRange blocks);
   Task<> decide(Vote& vote, size_t index);
-  Task<bool> takeBlock(Vote& vote, uint64_t block, size_t position);
+  Task<bool> takeBlock(Vote& vote, uint64_t block, size_t position, uint64_t fromBytes = 0);
+  Task<> restoreEnd(Vote& vote, const BlockSet& unproven);
   Task<bool> hasUnproven(ObjectId object);
   Task<Status> awaitVote(ObjectId object);
   Task<> awaitVotes(Self self, std::vector<ObjectId> objects);

@@ -36,6 +36,7 @@ struct Head::Ballot {
   size_t position = 0;
   bool keptWrites = false;
   bool isWitness = false;  // otherwise it may be stale, and can only break a tie
+  uint64_t sizeBytes = 0;
   std::vector<uint64_t> checksums;
 
   bool has(size_t index, uint64_t checksum) const {
@@ -106,6 +107,7 @@ Task<std::vector<Head::Ballot>> Head::askMembers(PeerRequest request) {
         {.position = position,
          .keptWrites = keptWrites,
          .isWitness = member.serves() || (member.complete && (keptWrites || newVerifier)),
+         .sizeBytes = reply.sizeBytes,
          .checksums = std::move(reply.words)});
   }
   co_return ballots;
@@ -118,6 +120,7 @@ Task<Status> Head::vote(ObjectId object) {
   Vote vote{.object = object,
             .syncedBlocks = unproven.syncedBlocks,
             .error = unproven.isPartial ? EIO : 0};
+  if (!vote.hasStopped() && !unproven.blocks.empty()) co_await restoreEnd(vote, unproven.blocks);
   for (const BlockRange range : unproven.blocks.ranges())
     for (uint64_t first = range.first; first < range.end && !epoch_->ended && !vote.hasStopped();)
       first = co_await voteOn(vote, {first, std::min(range.end, first + kWindowBlocks)});
@@ -140,6 +143,34 @@ Task<Status> Head::vote(ObjectId object) {
   if (vote.undecided > 0 && !epoch_->ended)
     warn("no majority for " + std::to_string(vote.undecided) + " blocks; keeping the head's data");
   co_return Done{};
+}
+
+// A file that is shorter than at its last sync was cut by its disk, or by a truncation that was not
+// acknowledged. The MDS repeats that, so the head takes back what all witnesses still have.
+Task<> Head::restoreEnd(Vote& vote, const BlockSet& unproven) {
+  const auto own = co_await member_.store.stat(vote.object);
+  uint64_t block = own ? own->sizeBytes / kBlockBytes : ObjectStore::kNoBlock;
+  if (block >= vote.syncedBlocks || !unproven.contains({block, block + 1})) co_return;
+  auto witnesses = co_await askMembers(checksumsRequest(vote.object, {block, block + 1}));
+  std::erase_if(witnesses, [](const Ballot& ballot) { return !ballot.isWitness; });
+  if (witnesses.empty()) co_return co_await awaitWitness();
+  const Ballot& shortest = *std::ranges::min_element(witnesses, {}, &Ballot::sizeBytes);
+  if (shortest.sizeBytes <= own->sizeBytes) co_return;
+  vote.own.sizeBytes = shortest.sizeBytes;
+  const uint64_t last = std::min(blocksOf(shortest.sizeBytes), vote.syncedBlocks) - 1;
+  while (block <= last && !epoch_->ended && !vote.hasStopped()) {
+    const auto theirs =
+        co_await ask(shortest.position, checksumsRequest(vote.object, {block, block + 1}));
+    if (block < last && !theirs.words.empty() && theirs.words[0] == zeroBlockSum()) {
+      block = std::min(theirs.value, last);
+      continue;
+    }
+    bool isTaken = false;
+    for (const Ballot& witness : witnesses)
+      if (!isTaken) isTaken = co_await takeBlock(vote, block, witness.position, own->sizeBytes);
+    if (!isTaken) co_return;
+    ++block;
+  }
 }
 
 // Returns the next block that may have data.
@@ -187,13 +218,14 @@ Task<> Head::decide(Vote& vote, size_t index) {
 }
 
 // False: the member has not sent the block. The object keeps its size, which may differ from the
-// other member's by a change in flight.
-Task<bool> Head::takeBlock(Vote& vote, uint64_t block, size_t position) {
+// other member's by a change in flight. The bytes before `fromBytes` stay as they are.
+Task<bool> Head::takeBlock(Vote& vote, uint64_t block, size_t position, uint64_t fromBytes) {
   const PeerRequest fetch{.op = PeerOp::kFetch, .object = vote.object, .offsetBytes = block};
   const auto theirs = co_await ask(position, fetch);
-  if (theirs.error != 0 || theirs.data.empty()) co_return false;
-  const uint64_t offsetBytes = block * kBlockBytes, restBytes = vote.own.sizeBytes - offsetBytes;
-  const auto data = std::span(theirs.data).first(std::min<uint64_t>(theirs.data.size(), restBytes));
+  const uint64_t begin = block * kBlockBytes, offsetBytes = std::max(begin, fromBytes);
+  const uint64_t end = std::min(begin + theirs.data.size(), vote.own.sizeBytes);
+  if (theirs.error != 0 || end <= offsetBytes) co_return false;
+  const auto data = std::span(theirs.data).subspan(offsetBytes - begin, end - offsetBytes);
   const std::array<uint64_t, 1> checksum{blockSum(data.data(), data.size())};
   const PeerRequest write{.op = PeerOp::kWrite,
                           .object = vote.object,

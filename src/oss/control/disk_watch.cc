@@ -50,7 +50,7 @@ void DiskWatch::examine(Disk& disk) {
   const bool mustReopen = disk.needsReopening || disk.ost.awaitsIndexRebuild();
   disk.passedPolls = mustReopen && disk.verdict.fault.empty() ? disk.passedPolls + 1 : 0;
   // An older MDT0 never asks for this, and admits the OST again. A chain's only server stays.
-  if (mustReopen)
+  if (disk.needsReopening || disk.ost.index->isDamaged())
     for (const auto& epoch : disk.ost.chains.epochs()) disk.ost.chains.resign(*epoch);
 }
 
@@ -65,8 +65,8 @@ void DiskWatch::poll() {
       publish(ost, ost.directory + ": " + disk.verdict.fault, blocked || !disk.verdict.readable);
     else if (blocked)
       publish(ost, std::string(kBlockedByOtherDisk) + hung->ost.name, true);
-    else if (ost.awaitsIndexRebuild())
-      publish(ost, ost.directory + ": its index is damaged, and its server will rebuild it",
+    else if (ost.index->isDamaged())
+      publish(ost, ost.directory + ": its index is damaged, and its server must rebuild it",
               ost.disk.withdrawn);
     else if (disk.needsReopening)
       publish(ost, ost.directory + ": it has returned errors, and its server must reopen it",

@@ -220,7 +220,7 @@ bool ScrubPass::awaitLease() {
     return member != nullptr && member->isNew;
   };
   const auto mustWait = [&] {
-    return !ost_.leases[0].holds() || ost_.disk.failed || ost_.awaitsIndexRebuild() ||
+    return !ost_.leases[0].holds() || ost_.disk.failed || ost_.index->isDamaged() ||
            (ost_.index->hasLostRecords() && Clock::now() < resyncDeadline_ &&
             std::ranges::any_of(ost_.chains.epochs(), isNewMember));
   };

@@ -234,6 +234,8 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
   if (record.dirty && !object.conflictingBytes) {
     doubtMarked(object, std::move(*changed));
     foundDirty(object, std::max(fileBytes, least));
+    if (object.sizeBytes < record.sizeBytes)
+      unproven_[object.id].add({object.sizeBytes / kBlockBytes, object.atRestBlocks});
     return Done{};
   }
   object.sizeBytes = record.sizeBytes;

@@ -46,13 +46,15 @@ struct Ost {
     chains.onReport = [this] { chainReported.notify(); };
   }
 
-  bool awaitsIndexRebuild() const { return mayRebuildIndex && index->isDamaged(); }
+  bool awaitsIndexRebuild() const {
+    return index->isDamaged() && std::chrono::steady_clock::now() >= nextIndexRebuild;
+  }
 
   Target target;
   std::string name;       // "trainfs-OST0003"
   std::string directory;  // of the target
   std::unique_ptr<ObjectIndex> index;
-  bool mayRebuildIndex = true;  // false after that has failed; set before other threads start
+  std::chrono::steady_clock::time_point nextIndexRebuild;  // at the earliest
   std::unique_ptr<MgsNodes> mgsNodes;  // of the control thread
   Affiliation affiliation;             // likewise
 

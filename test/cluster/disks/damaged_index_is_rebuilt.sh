@@ -33,13 +33,15 @@ start_with ost0 --recompute-checksums
 until_true 60 "$tfs" scrub start --wait "$mnt"
 await_healthy
 
-echo "-- a crashed head whose disk has cut an open object"
-put_at 0 192K replicated
-python3 -c 'import os, sys
-os.write(os.open(sys.argv[1], os.O_WRONLY | os.O_DIRECT), open(sys.argv[2], "rb").read())' {"$mnt","$WORK/model"}/replicated
-replica=$(replicas_of "$mnt/replicated" ost0)
+echo "-- a crashed head whose disk has cut open objects: one that was synced, and one that only a majority can defend"
+create 2 synced
+"$tfs" setstripe --copies 3 -c 1 -i 0 "$mnt/unsynced"
+cp "$WORK"/model/{synced,unsynced}
+for name in synced unsynced; do dd if="$WORK/model/$name" of="$mnt/$name" bs=1M oflag=direct conv=notrunc status=none; done
+replicas=("$(replicas_of "$mnt/synced" ost0)" "$(replicas_of "$mnt/unsynced" ost0)")
 minicluster kill ost0
-truncate -s 64K "$replica"
+truncate -s 70000 "${replicas[@]}"
 minicluster start ost0
 all_reads_back
-until_true 60 cmp -s "$replica" "$WORK/model/replicated"
+until_true 60 "$tfs" scrub start --wait "$mnt"
+for replica in "${replicas[@]}"; do until_true 60 cmp -s "$replica" "$WORK/model/synced"; done

@@ -290,6 +290,7 @@ TEST_CASE("a garbage record does not destroy the objects of a file that has them
     txn->commit();
   }
   REQUIRE(a.unlink("removed") == 0);
+  fixture.advance(2 * kj::SECONDS);
   fixture.until([&] { return !ost.notes->destroyed.empty(); });
   CHECK(ost.notes->destroyed == removed);
 }

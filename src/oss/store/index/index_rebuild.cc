@@ -88,16 +88,16 @@ class RebuiltIndex {
     database_.checkpoint();
   }
 
- private:
-  IndexTransaction& next() {
-    if (++changes_ % kRebuiltRecordsPerCommit == 0) commit();
-    return transaction_ ? *transaction_ : transaction_.emplace(database_);
-  }
-
   bool isLost(std::string_view key) const {
     const auto after = std::ranges::partition_point(
         lost_, [&](const KeyRange& keys) { return keys.first <= key; });
     return after != lost_.begin() && std::prev(after)->contains(key);
+  }
+
+ private:
+  IndexTransaction& next() {
+    if (++changes_ % kRebuiltRecordsPerCommit == 0) commit();
+    return transaction_ ? *transaction_ : transaction_.emplace(database_);
   }
 
   IndexDatabase database_;
@@ -107,7 +107,7 @@ class RebuiltIndex {
 };
 
 // Returns the number of objects that have lost their records.
-uint64_t writeRebuiltIndex(const std::string& directory, KnownStarts starts, uint64_t mapBytes) {
+uint64_t writeRebuiltIndex(const std::string& directory, uint64_t mapBytes) {
   const std::string draft = directory + kRebuildingDirectory;
   std::filesystem::remove_all(draft);
   std::filesystem::remove(directory + "/data.damaged");  // for its space
@@ -115,6 +115,12 @@ uint64_t writeRebuiltIndex(const std::string& directory, KnownStarts starts, uin
   IndexFile old(directory);
   RebuiltIndex rebuilt(draft, mapBytes);
   rebuilt.copy(old);
+  const auto saved = readStartFile(directory);
+  // Then nothing shows that this is the newest copy of the target.
+  if (!saved && (!old.damage().empty() || rebuilt.isLost(startKey(0))))
+    throw std::runtime_error(
+        "its file `starts` is missing or corrupt too; restore the target, or replace it");
+  KnownStarts starts = saved.value_or(KnownStarts());
   const uint64_t unverified =
       rebuilt.addUnverifiedObjects(std::filesystem::path(directory).parent_path());
   rebuilt.addOwnRecords(starts, !old.damage().empty());
@@ -130,14 +136,10 @@ uint64_t writeRebuiltIndex(const std::string& directory, KnownStarts starts, uin
 
 void rebuildIndex(const std::string& directory, const std::string& reason, uint64_t mapBytes) {
   const std::string damage = directory + "/data.mdb is corrupt: " + reason;
-  const auto starts = readStartFile(directory);
-  // Then nothing shows that this is the newest copy of the target, or an index at all.
-  if (!starts && !IndexFile(directory).damage().empty())
-    throw std::runtime_error(damage + "; restore the target, or replace it (see tfs-ost(1))");
   spdlog::error("{}; rebuilding the index", damage);
   uint64_t unverified = 0;
   try {
-    unverified = writeRebuiltIndex(directory, starts.value_or(KnownStarts()), mapBytes);
+    unverified = writeRebuiltIndex(directory, mapBytes);
   } catch (const std::runtime_error& error) {
     std::error_code ignored;
     std::filesystem::remove_all(directory + kRebuildingDirectory, ignored);
