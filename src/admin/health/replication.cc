@@ -118,7 +118,7 @@ void ReplicationDiagnosis::checkOutages() {
     if (summary_.needForce != 0)
       remedy += fmt::format(
           "; {} chains have no copy that is known to be complete, and wait until you accept "
-          "one: tfs chain force --all {}",
+          "one: tfs chain force --all {} (after --all, name the OST that has served last)",
           summary_.needForce, source_);
     add(Severity::kUnavailable, "chains_unavailable",
         causeOf(ChainHealth::kUnavailable, "have no serving copy"),
@@ -218,7 +218,9 @@ void ReplicationDiagnosis::checkScrub() {
       fmt::format("the scrubber could not repair {} on {}", counted(corrupt, "corrupt object"),
                   ostList(osts)),
       "reads of the corrupt blocks fail with EIO, unless another copy is intact",
-      fmt::format("list the files: tfs scrub status {0}; remove or restore them; then check again: "
+      fmt::format("list the files: tfs scrub status {0}; if the log of the OSS says that they have "
+                  "lost their checksums, see --recompute-checksums in trainfs-oss(8); otherwise "
+                  "remove or restore them; then check again: "
                   "tfs scrub start --wait {0}",
                   path_));
 }

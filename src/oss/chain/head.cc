@@ -228,6 +228,15 @@ Task<Result<bool>> Head::change(PeerRequest request, Admission caller) {
     if (auto active = co_await activate(); !active) co_return active.error();
     withoutVotes = co_await excludeVotes(object);
   }
+  // No resync has listed a replica that has lost its mark, so the others may lack it. They would
+  // create it from this change alone, and then outvote the head.
+  if (!destroys && !open_.contains(object) && member_.store.hasRecord(object)) {
+    if (const auto known = member_.marks.has(Mark::kObject, epoch_->row.id, object);
+        known && !*known) {
+      doubt(object);
+      co_return Errno(EAGAIN);
+    }
+  }
   if (writes && !request.hasSpace)
     if (auto status = co_await checkRoom(request); !status) co_return status.error();
   const auto order = co_await lock(

@@ -66,7 +66,10 @@ void DiskWatch::poll() {
     else if (blocked)
       publish(ost, std::string(kBlockedByOtherDisk) + hung->ost.name, true);
     else if (ost.index->isDamaged())
-      publish(ost, ost.directory + ": its index is damaged, and its server must rebuild it",
+      publish(ost,
+              ost.directory +
+                  ": its index is damaged, and its server will rebuild it if the disk has space "
+                  "for a copy",
               ost.disk.withdrawn);
     else if (disk.needsReopening)
       publish(ost, ost.directory + ": it has returned errors, and its server must reopen it",

@@ -184,6 +184,7 @@ class ObjectStore {
   // Ends a size conflict in favour of the size that fits the stored checksums. The sizes of other
   // replicas decide if both fit. The file does not change. EIO: neither fits.
   Task<Status> resolveSizeConflict(ObjectId id, std::span<const uint64_t> otherSizesBytes);
+  bool hasRecord(ObjectId id) { return reader_.find(id).ok(); }
   // Requests for such an object fail with EIO; see ObjectRecord::unverified.
   bool isUnverified(ObjectId id) { return reader_.isUnverified(id); }
   // Makes it dirty instead, so that all its blocks are unproven. Other objects stay as they are.
