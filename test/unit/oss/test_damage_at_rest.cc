@@ -189,7 +189,8 @@ TEST_CASE("blocks stay unproven through syncs, truncations and restarts") {
   }
   fixture.reboot();
   auto unproven = fixture.wait(fixture.store().unproven(id));
-  CHECK(unproven.blocks == BlockSet(BlockRange{0, 1}));
+  // Block 0 has changed, and the others were cut off without a sync.
+  CHECK(unproven.blocks == BlockSet(BlockRange{0, 3}));
   CHECK(unproven.syncedBlocks == 3);
   CHECK(decodeUnprovenList(8, encodeUnprovenList(7, unproven)).blocks.empty());
   REQUIRE(fixture.wait(fixture.store().setProven(id)));
