@@ -1,6 +1,5 @@
 #include "oss/chain/marks.h"
 
-#include <array>
 #include <cerrno>
 #include <cstring>
 #include <string>
@@ -28,8 +27,7 @@ std::string markKey(Mark mark, ChainId chain) {
 }
 
 std::string markKey(Mark mark, ChainId chain, const ObjectId& object) {
-  const auto id = encodeObjectId(object);
-  return markKey(mark, chain).append(id.begin(), id.end());
+  return markKey(mark, chain) + indexKey(object);
 }
 
 std::string servedKey(ChainId chain, uint64_t ostVerifier, uint64_t chainVerifier) {
@@ -61,9 +59,7 @@ Result<bool> isOwedAfter(ObjectIndex::Reader& reader, const std::string& key, ui
 }
 
 ObjectId objectOfMark(const std::string& key) {
-  std::array<uint8_t, kObjectIdBytes> id{};
-  std::memcpy(id.data(), key.data() + kMarkKeyBytes - kObjectIdBytes, id.size());
-  return decodeObjectId(id.data());
+  return objectOfIndexKey(std::string_view(key).substr(kMarkKeyBytes - kObjectIdBytes));
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "oss/chain/marks.h"
+#include "oss/store/index/index_keys.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -29,8 +30,7 @@ void ScrubPass::run() {
     forEachObject({}, [&](const ObjectId&, bool) { ++total; });
     record_.status.objectsTotal = total;
   }
-  const auto position = encodeObjectId(record_.object);
-  forEachObject({position.begin(), position.end()},
+  forEachObject(indexKey(record_.object),
                 [&](const ObjectId& object, bool hasRecord) { scrubObject(object, hasRecord); });
   if (uncompared_ > 0)
     spdlog::warn(
@@ -50,8 +50,7 @@ void ScrubPass::forEachObject(std::string from, const Visit& visit) {
       // The marks of chains follow all records, and reveal the replicas that have lost theirs.
       const auto settled = ChainMarks::settledObjectOf(reader, key);
       if (settled && reader.find(*settled).errnoOrZero() == ENOENT) visit(*settled, false);
-      if (key.size() == kObjectIdBytes)
-        visit(decodeObjectId(reinterpret_cast<const uint8_t*>(key.data())), true);
+      if (key.size() == kObjectIdBytes) visit(objectOfIndexKey(key), true);
     }
     if (keys->size() < kPageKeys) return;
     from = keys->back() + '\0';
