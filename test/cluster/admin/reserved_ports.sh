@@ -6,10 +6,6 @@
 source=127.0.0.1:7000:/trainfs
 echo 1024 >/proc/sys/net/ipv4/ip_unprivileged_port_start
 incapable=(setpriv --bounding-set=-net_bind_service --inh-caps=-net_bind_service)
-fails_with() { # WORDS COMMAND...
-  ! "${@:2}" >"$WORK/said" 2>&1 || fail "succeeded: ${*:2}"
-  grep -q "$1" "$WORK/said" || fail "${*:2}: $(cat "$WORK/said")"
-}
 occupy() { # NAME FIRST LAST
   spawn "$1" python3 -c 'import socket, sys, time
 taken = [socket.create_server(("", port)) for port in range(int(sys.argv[1]), int(sys.argv[2]) + 1)]

@@ -1,5 +1,4 @@
 # The last copy of a chain loses its whole index. The steps of the manual bring its data back, and the empty members do not outvote it.
-# Full only: it waits for leases to end and for objects to settle.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/harness/replication.sh
