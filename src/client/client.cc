@@ -21,7 +21,6 @@ namespace trainfs::client {
 namespace {
 
 constexpr std::chrono::seconds kReportEvery{5};
-constexpr size_t kReportsAtOnce = 1024;
 
 template <typename Options>
 Options connectedTo(Options options, Statistics& statistics, const Inodes& inodes,
@@ -302,14 +301,15 @@ void Client::batchDiverged(const std::vector<BatchedChange>& changes, int error)
     return;
   }
   spdlog::error(
-      "{} asynchronous creates and unlinks may have been lost: {}; the next fsync of their files "
-      "and directories returns EIO",
+      "{} asynchronous creates and unlinks may have been lost: {}; the next fsync, change or "
+      "rename that depends on them returns EIO",
       count, std::strerror(error));
+  lostChanges_.addBatch(changes);
   for (auto id : affected) {
     {
       const auto inode = inodes_.obtain(id);
       const MutexLock lock(inode->mutex);
-      inode->losses.add();
+      inode->losses.addForHandles();
     }
     inodes_.dropIfUnused(id);
   }
@@ -325,7 +325,7 @@ void Client::loseLocks(uint16_t mdt) {
   for (auto id : heldLocks_.lose(mdt)) {
     if (auto inode = inodes_.find(id)) {
       const MutexLock lock(inode->mutex);
-      inode->losses.add();
+      inode->losses.addForHandles();
     }
     if (++lost <= kLinesMax)
       spdlog::error("the file locks on inode {} were lost when the MDS session ended", id.value);
@@ -344,7 +344,7 @@ void Client::afterAbandoned(InodeId id, std::function<void()> next) {
   });
 }
 
-void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
+void Client::recalled(uint16_t mdt, const std::vector<Recall>& recalls, Forgotten done) {
   mds_->hurry();  // what was closed is in nobody's way
   recalls_.add();
   ++statistics_.recalls;
@@ -358,14 +358,16 @@ void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
       recalls_.settled();
     });
   };
-  appendTurns_.tell([this, stale, forgotten = std::move(forgotten)] {
-    auto written = std::make_shared<std::vector<InodePtr>>();
+  // The reply must not wait for another MDT, which may be down.
+  appendTurns_.tell(mdt, [this, mdt, stale, forgotten = std::move(forgotten)] {
+    std::vector<InodePtr> written;
     for (auto* ids : {&stale->attributes, &stale->data})
       for (auto id : *ids)
-        if (auto inode = inodes_.find(id); inode && inodes_.isUnreported(*inode))
-          written->push_back(std::move(inode));
-    reportSome(std::move(written), Reason::kRecall,
-               [this, stale, forgotten] { upper_->invalidate(*stale, forgotten); });
+        if (auto inode = inodes_.find(id);
+            inode && id.birthMdt() == mdt && inodes_.isUnreported(*inode))
+          written.push_back(std::move(inode));
+    files_.reports().reportAll(std::move(written), FileReports::Reason::kRecall,
+                               [this, stale, forgotten] { upper_->invalidate(*stale, forgotten); });
   });
 }
 
@@ -458,23 +460,6 @@ void Client::allowCaching() {
 
 // ---- reports ----
 
-// The others after these, so that callers' own changes find their turn between.
-void Client::reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reason,
-                        std::function<void()> done) {
-  if (left->empty()) return done();
-  auto first = left->end() - static_cast<ptrdiff_t>(std::min(left->size(), kReportsAtOnce));
-  std::vector<InodePtr> some(first, left->end());
-  left->erase(first, left->end());
-  auto afterLast =
-      std::shared_ptr<void>(nullptr, [=, this](void*) { reportSome(left, reason, done); });
-  for (auto& inode : some) {
-    if (reason == Reason::kRecall)
-      files_.reports().reportForRecall(inode, [afterLast] {});
-    else
-      files_.reports().reportUrgently(inode, [afterLast](Status) {});
-  }
-}
-
 void Client::tick() {
   for (auto& inode : inodes_.unreported()) files_.reports().reportInPassing(inode);
   accessTimes_.tell();
@@ -485,67 +470,11 @@ void Client::tick() {
   openAhead_.dropIdle();
   readAhead_.dropOld();
   importAhead_.tick();
+  lostChanges_.tick();
   inodes_.dropIdle();
   files_.writeBack().trim();
   if (records_ != nullptr) records_->trim();
   reporter_.stepWithin(kReportEvery);
-}
-
-bool Client::flushLocalChanges(std::chrono::steady_clock::time_point deadline) {
-  auto* dirops = mds_->asyncDirops();
-  if (dirops == nullptr) return true;
-  const auto flushed = std::make_shared<std::promise<void>>();
-  const auto done = flushed->get_future();
-  dirops->close([flushed] { flushed->set_value(); });
-  if (done.wait_until(deadline) == std::future_status::ready) return true;
-  spdlog::error("asynchronous creates and unlinks may have been lost: no MDS responded");
-  return false;
-}
-
-bool Client::finish(std::chrono::milliseconds patience) {
-  mds_->hurry();
-  // Last reports may still wait for their turn: those that are on their way are seen as unreported,
-  // too. Urgently: an fsync of a caller that is gone may wait for an OST that is away.
-  auto deadline = std::chrono::steady_clock::now() + patience;
-  if (!flushLocalChanges(deadline)) return false;
-  while (!mappedWrites_.isSettled()) {
-    if (std::chrono::steady_clock::now() >= deadline) {
-      spdlog::error("stores to memory-mapped files were lost: their OSTs did not respond");
-      return false;
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  for (auto left = inodes_.unreported(); !left.empty(); left = inodes_.unreported()) {
-    const auto finished = std::make_shared<std::promise<void>>();
-    const auto reported = finished->get_future();
-    reportSome(std::make_shared<std::vector<InodePtr>>(left), Reason::kUnmount,
-               [finished] { finished->set_value(); });
-    const bool inTime = reported.wait_until(deadline) == std::future_status::ready;
-    if (!inTime || std::chrono::steady_clock::now() >= deadline) {
-      spdlog::error(
-          "cannot report the sizes of {} files: no MDS responded; the MDS will recover them from "
-          "the OSTs when it evicts this client",
-          left.size());
-      if (!files_.writeBack().isEmpty())
-        spdlog::error("buffered writes were lost: their OSTs did not respond");
-      return false;
-    }
-  }
-  accessTimes_.tell();
-  heat_->flush();
-  activity_->flush();
-  data_->sessionEnds();
-  // A predecessor may have left a write unanswered, and has not recorded that.
-  const bool isFirstProcess = records_ == nullptr || records_->generation() == 0;
-  if (isFirstProcess && data_->isSettled()) mds_->noteDataSettled();
-  auto rest = deadline - std::chrono::steady_clock::now();
-  bool ended = mds_->end(std::max(std::chrono::duration_cast<std::chrono::milliseconds>(rest),
-                                  std::chrono::milliseconds(1)));
-  if (!ended)
-    spdlog::error(
-        "cannot end the session: no MDS responded; files stay marked as open until the MDS "
-        "evicts this client");
-  return ended;
 }
 
 }  // namespace trainfs::client

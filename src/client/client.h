@@ -24,6 +24,7 @@
 #include "client/file/file_locks.h"
 #include "client/file/held_locks.h"
 #include "client/file/mapped_writes.h"
+#include "client/loss/lost_changes.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/chain_demand.h"
 #include "client/oss/data_client.h"
@@ -52,7 +53,7 @@ class Client final : private MdsEvents {
   // Connects to the MDS in the background; see MdsClient::waitForSession(). Call once, before any
   // operation. `upper` must outlive all calls. `onTick` runs every few seconds on a client thread.
   void start(UpperCache& upper, std::function<void()> onTick = nullptr);
-  // Ends the client's threads. A clean shutdown closes all files and calls finish() first. No
+  // Ends the client's threads. A clean shutdown closes all files and calls endSessions() first. No
   // operation may start and no invalidation may complete afterwards.
   void stop();
 
@@ -86,6 +87,7 @@ class Client final : private MdsEvents {
   // what is wrong, or an empty string.
   std::string openDiskCache(disk::CacheOptions options, const std::string& fsname);
   DiskCache* diskCache() { return diskCache_.get(); }  // may be null
+  LostChanges& lostChanges() { return lostChanges_; }
   MappedWrites& mappedWrites() { return mappedWrites_; }
   AbandonedChanges& abandonedChanges() { return abandonedChanges_; }
   Alarms& alarms() { return alarms_; }
@@ -122,15 +124,12 @@ class Client final : private MdsEvents {
   // drops all caches.
   void forgetLateMutation() override;
 
-  // The mount is gone: reports what is left and ends the session. False: not within `patience`.
-  bool finish(std::chrono::milliseconds patience);
-
  private:
   void sessionOpened(SessionId session, uint32_t epoch, bool fresh,
                      std::vector<InodeId> removed) override;
   void sessionInherited(uint16_t mdt, BootClock::time_point until) override;
   void mapChanged(ClusterMap map) override;
-  void recalled(const std::vector<Recall>& recalls, Forgotten done) override;
+  void recalled(uint16_t mdt, const std::vector<Recall>& recalls, Forgotten done) override;
   void trusted(uint16_t mdt, BootClock::time_point until) override;
   void lapsed(uint16_t mdt) override;
   std::optional<std::vector<OpenFile>> beginIdle(uint16_t mdt,
@@ -158,10 +157,6 @@ class Client final : private MdsEvents {
   // Runs `next` after what callers who were killed have left under way, of this file or of names.
   void afterAbandoned(InodeId id, std::function<void()> next);
   void allowCaching();
-  enum class Reason { kRecall, kUnmount };
-  void reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reason,
-                  std::function<void()> done);
-  bool flushLocalChanges(std::chrono::steady_clock::time_point deadline);
   void tick();
 
   // Of the MDS thread.
@@ -194,6 +189,7 @@ class Client final : private MdsEvents {
   AppendTurns appendTurns_;
   FileIo files_;
   MappedWrites mappedWrites_{files_.writes(), alarms_};
+  LostChanges lostChanges_{*mds_, inodes_, alarms_, statistics_};
   FileLocks locks_;
   std::unique_ptr<DiskCache> diskCache_;
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};

@@ -27,13 +27,13 @@ client_disk_cache_lib = static_library('client_disk_cache',
 subdir('activity')
 subdir('heat')
 client_core_sources = []
-foreach folder : ['mds', 'dirops', 'cache', 'file', 'prefetch', 'ops', 'move', 'restart']
+foreach folder : ['mds', 'dirops', 'cache', 'file', 'loss', 'prefetch', 'ops', 'move', 'restart']
   subdir(folder)
 endforeach
 
 # The client library: all that a program needs to use a file system without a mount.
 client_core_lib = static_library('client_core',
-  'client.cc', 'base/abandoned_changes.cc', 'base/buffer_pool.cc', 'base/mount_key.cc',
+  'client.cc', 'unmount.cc', 'base/abandoned_changes.cc', 'base/buffer_pool.cc', 'base/mount_key.cc',
   'base/idle_gate.cc',
   'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc', 'base/timed_queue.cc',
   client_core_sources, client_heat_sources, client_activity_sources,

@@ -63,6 +63,9 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
           statistics.mdsConnections);
   counter("trainfs_client_recalls_total", "Recalls of cached state received from the MDS.",
           statistics.recalls);
+  counter("trainfs_client_lost_changes_total",
+          "Writes and directory operations that had returned, and that the servers may lack.",
+          statistics.lostChanges);
   counter("trainfs_client_all_names_forgotten_total",
           "Invalidations of all directory entries in the kernel's cache.",
           statistics.allNamesForgotten);

@@ -11,6 +11,7 @@
 
 #include "base/usable_cpus.h"
 #include "client/disk_cache/disk_cache.h"
+#include "client/unmount.h"
 #include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/mount_attributes.h"
 #include "fuse_client/metrics.h"
@@ -350,7 +351,7 @@ void ServingProcess::serve() {
   metrics_.reset();
   Client& client = fuse_->client();
   if (auto* cache = client.diskCache()) cache->stop();  // the next mount may be waiting for it
-  const bool finished = client.finish(kFinishTimeout);
+  const bool finished = endSessions(client, kFinishTimeout);
   spdlog::info("{} unmounted", options_.mountPoint);
   std::fflush(nullptr);
   // Requests of callers that are gone may still wait for servers, but nobody needs their replies.

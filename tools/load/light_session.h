@@ -101,7 +101,7 @@ class LightSession final : private client::MdsEvents {
   void sessionOpened(SessionId session, uint32_t epoch, bool fresh,
                      std::vector<InodeId> removed) override;
   void mapChanged(ClusterMap map) override;
-  void recalled(const std::vector<Recall>& recalls, Forgotten done) override;
+  void recalled(uint16_t /*mdt*/, const std::vector<Recall>& recalls, Forgotten done) override;
   void tellWrites(InodeId inode) override;
   ReportOp written(InodeId inode) override;
   void writeBack(InodeId, std::function<void()> done) override { done(); }

@@ -37,6 +37,7 @@ std::string Statistics::text() const {
   appendCounter(text, "mds.resent", mdsResent);
   appendCounter(text, "mds.connections", mdsConnections);
   appendCounter(text, "mds.recalls", recalls);
+  appendCounter(text, "write_behind.lost_changes", lostChanges);
   appendCounter(text, "names.all_forgotten", allNamesForgotten);
   appendCounter(text, "names.from_table", namesFromTable);
   appendCounter(text, "lock.waits", lockWaits);

@@ -2,10 +2,16 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "trainfs/types.h"
 
 namespace trainfs::client {
+
+struct EntryName {
+  InodeId directory;
+  std::string_view name;
+};
 
 // The entry that an operation has found or created.
 struct ToldName {

@@ -24,15 +24,11 @@
 #include <vector>
 
 #include "client/base/striped_mutex.h"
+#include "client/cache/entry_names.h"
 #include "client/cache/inode.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
-
-struct EntryName {
-  InodeId directory;
-  std::string_view name;
-};
 
 class EntryTable {
  public:

@@ -85,8 +85,8 @@ struct ReadHints {
 };
 
 struct Inode {
-  explicit Inode(InodeId inode, RecordFile* file = nullptr)
-      : id(inode), records(file), losses(file, inode) {}
+  explicit Inode(InodeId inode, RecordFile* file = nullptr, LossLedger* ledger = nullptr)
+      : id(inode), records(file), losses(file, inode, ledger) {}
   const InodeId id;
   RecordFile* const records;  // null: no other process will take over
   // Reads, writes, reports: shared. Appends, truncation, opening for writing and the last report:
@@ -114,6 +114,7 @@ struct Inode {
   std::shared_ptr<const std::string> data;  // all of it, if it came with its name: see Node
   Instant changedAt = 0;  // when the MDS last answered a change of it, or it was forgotten
   Instant recalledAt GUARDED_BY(mutex) = 0;
+  Instant resizedAt GUARDED_BY(mutex) = 0;  // when a reply last had another size
   InodeId parent;  // where it was seen last; for ".." of directories
   std::shared_ptr<const std::string> linkTarget GUARDED_BY(mutex);
   // Null: not fetched. Any change of the inode may change them.

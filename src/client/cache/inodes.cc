@@ -116,7 +116,7 @@ Inodes::RestingMap::iterator Inodes::dropCompact(Shard& shard, RestingMap::itera
 InodePtr Inodes::add(Shard& shard, InodeId id) {
   if (shard.inodes.size() >= kInodesMax / kShards) restSome(shard);
   auto& slot = shard.inodes[id];
-  slot = std::make_shared<Inode>(id, records_);
+  slot = std::make_shared<Inode>(id, records_, &lossLedger_);
   slot->mutex.assertHeld();           // no other thread can reach it yet
   slot->changedAt = shard.droppedAt;  // an answer older than that could be about its past
   slot->recalledAt = shard.recalledAt;
@@ -171,10 +171,12 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
     return {inode.withUnreported(shown), false};
   }
   InodeId lentBy = inode.lease;
+  const Attributes before = inode.attributes;
   if (directoriesRecalledAt_ > askedAt)
     adopt(inode, {.attributes = node.attributes, .layout = node.layout});
   else
     adopt(inode, node);
+  keepLaterSize(inode, before, askedAt);
   // Once more: of this and a recall on another thread, one sees the other.
   if (directoriesRecalledAt_ <= askedAt)
     return {inode.present(), !inode.overtaken(), inode.changedAt};
@@ -187,6 +189,15 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   lock.unlock();
   unkept_(inode.id);
   return taken;
+}
+
+// While other clients write the file, the replies to two requests can arrive in either order.
+void Inodes::keepLaterSize(Inode& inode, const Attributes& before, Instant askedAt) {
+  Attributes& now = inode.attributes;
+  const bool isSame = now.sizeBytes == before.sizeBytes && now.settings == before.settings;
+  if (!S_ISREG(now.mode) || isSame || (before.mode == 0 && inode.kept)) return;
+  if (inode.resizedAt > askedAt) striping::takeLaterSize(now, before);
+  inode.resizedAt = tick();
 }
 
 void Inodes::putEntry(EntryName entry, Inode& inode, EntryTable::Target target, Instant askedAt) {
@@ -252,6 +263,9 @@ void Inodes::takeWhole(InodeId directory, const DirPage& page, Instant askedAt) 
 Inodes::Taken Inodes::adoptEstimate(Inode& inode, const Node& node) {
   auto shown = node.attributes;
   if (shown.settings == inode.attributes.settings) striping::takeLaterSize(shown, inode.attributes);
+  // Only the objects show whether this client's writes came after a truncation. The kernel would
+  // drop its pages beyond a smaller size.
+  shown.sizeBytes = std::max(shown.sizeBytes, inode.unreported.endBytes);
   const auto before = std::exchange(inode.attributes, node.attributes);
   inode.attributes.sizeBytes = before.sizeBytes;
   inode.attributes.settings = before.settings;
@@ -288,6 +302,7 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   if (!inode.known || steppedBack || isLater) adopt(inode, node);
   if (before.settings == node.attributes.settings)
     inode.attributes.sizeBytes = std::max(before.sizeBytes, node.attributes.sizeBytes);
+  keepLaterSize(inode, before, askedAt);
   bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
   recalled |= steppedBack;
   if (recalled) inode.known = inode.kept = false;

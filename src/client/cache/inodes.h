@@ -68,6 +68,7 @@ class Inodes {
   void dropIdle();
   void dropData();  // that nobody has read yet: see Node
   const Forgotten& forgotten() const { return forgotten_; }
+  LossLedger& lossLedger() { return lossLedger_; }
   EntryTable& entries() { return entries_; }
   SharedValues& sharedValues() { return sharedValues_; }
   // EntryTable::put() and endChange(), which also keep the inode's state cached for the entry.
@@ -204,6 +205,7 @@ class Inodes {
   void restSome(Shard& shard);
   bool rest(Shard& shard, const InodePtr& inode);
   void adopt(Inode& inode, const Node& node) REQUIRES(inode.mutex);
+  void keepLaterSize(Inode& inode, const Attributes& before, Instant askedAt) REQUIRES(inode.mutex);
   static Taken adoptEstimate(Inode& inode, const Node& node) REQUIRES(inode.mutex);
   // Keeps the grant from the first handle until the MDS knows of the close.
   void pinGrant(Inode& inode) REQUIRES(inode.mutex);
@@ -220,6 +222,7 @@ class Inodes {
   void recordLookups(Recorded<LookupRecord>& record, InodeId id, uint64_t lookups);
 
   RecordFile* const records_;
+  LossLedger lossLedger_{records_};
   InodeId root_ = kRootInode;
   MountKey key_;
   const std::shared_ptr<GrantTable> grants_ = std::make_shared<GrantTable>();

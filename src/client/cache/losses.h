@@ -1,7 +1,7 @@
 // Changes of an inode that were answered and are lost: a server lost its memory before they were
 // synced, an OST refused what was held back, or the MDS never learnt of them. Every handle that was
-// open then is told so, once, at its next fsync or close; if none was told, the next one that is
-// opened is. Under the inode's mutex.
+// open then is told so, once, at its next fsync; if none was told, the next one that is opened is.
+// A close returns the error too, but leaves it for the fsync. Under the inode's mutex.
 #pragma once
 
 #include <algorithm>
@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "client/cache/loss_ledger.h"
 #include "client/records/records.h"
 #include "trainfs/result.h"
 
@@ -19,9 +20,15 @@ class Losses {
   using Mark = std::shared_ptr<uint64_t>;  // of a handle: what it has been told
 
   Losses() = default;
-  Losses(RecordFile* records, InodeId inode) : records_(records), inode_(inode) {}
+  Losses(RecordFile* records, InodeId inode, LossLedger* ledger = nullptr)
+      : records_(records), inode_(inode), ledger_(ledger) {}
 
+  // Data was lost, so a rename of the file or of a directory above it fails too.
   void add(Errno why = Errno(EIO)) {
+    addForHandles(why);
+    if (ledger_ != nullptr) ledger_->add(inode_, LossLedger::kData);
+  }
+  void addForHandles(Errno why = Errno(EIO)) {
     why_ = why;
     ++count_;
     told_ = false;
@@ -44,9 +51,15 @@ class Losses {
   Status take(const Mark& mark) {
     if (*mark == count_) return Done{};
     *mark = count_;
+    noteTold();
+    return why_;
+  }
+  uint64_t count() const { return count_; }
+  Status since(uint64_t count) const { return count < count_ ? Status(why_) : Status(Done{}); }
+  void noteTold() {
     told_ = true;
     record();
-    return why_;
+    if (ledger_ != nullptr) ledger_->noteReported(inode_);
   }
 
  private:
@@ -56,6 +69,7 @@ class Losses {
 
   RecordFile* records_ = nullptr;
   InodeId inode_;
+  LossLedger* ledger_ = nullptr;
   std::shared_ptr<void> record_;
   uint64_t count_ = 0;
   Errno why_{EIO};    // of the last one

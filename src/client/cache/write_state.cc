@@ -63,7 +63,7 @@ Forgotten::Past SyncState::takePast(const Losses& losses) {
 void SyncState::restore(Forgotten::Past past, Losses& losses) {
   objects_ = std::move(past.unsynced);
   hasStrayBytes_ = past.strayBytes;
-  if (past.lossUntold) losses.add();
+  if (past.lossUntold) losses.addForHandles();
 }
 
 }  // namespace trainfs::client

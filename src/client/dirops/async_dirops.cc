@@ -341,7 +341,7 @@ void AsyncDirops::takeGrant(InodeId id, Directory& directory, Result<NumberGrant
     if (!wasGuess) directory.pausedUntil = Clock::now() + kPause;
     return reset(directory);
   }
-  queue_.noteClock(id.birthMdt(), grant->mdsTime);
+  queue_.noteClock(id.birthMdt(), {grant->mdsTime, grant->askedAt, grant->at});
   if (std::exchange(directory.state, State::kHeld) == State::kAsked) {
     directory.ticket = directory.filesTag = ++tags_;
     directory.usedAt = Clock::now();

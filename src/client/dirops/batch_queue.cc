@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "client/base/realtime.h"
 #include "client/mds/mds_question.h"
 #include "client/mds/mds_wire.h"
 
@@ -90,6 +91,7 @@ class BatchQueue::Call final : public MdsCall {
       encodeChange(change, list[i++]);
       noteCached(change, leases);
     }
+    const auto sentAt = Clock::now();
     auto response = co_await request.send();
     noteTimes(response, response.getError());
     if (response.getError() == E2BIG && batch_.changes.size() > 1) {
@@ -97,7 +99,7 @@ class BatchQueue::Call final : public MdsCall {
       co_return queue_.putBack(mdt, std::move(batch_));
     }
     if (response.getError() != 0) co_return fail(response.getError());
-    queue_.noteClock(mdt, decodeTime(response.getNow()));
+    queue_.noteClock(mdt, {decodeTime(response.getNow()), sentAt, Clock::now()});
     for (const auto& change : batch_.changes)
       if (change.kind == Kind::kRmdir) leases.note(Outcome{.removed = change.inode}, RmdirOp{});
     Reply reply{.retimed = response.getRetimed()};
@@ -129,6 +131,20 @@ bool BatchQueue::isFull(uint16_t mdt) {
   return stopped_ || lane.added - lane.settled >= kChangesMax;
 }
 
+bool BatchQueue::isEmpty() {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::all_of(
+      lanes_, [](const auto& each) { return each.second.settled == each.second.added; });
+}
+
+std::vector<InodeId> BatchQueue::changedDirectories() {
+  const std::lock_guard lock(mutex_);
+  std::vector<InodeId> ids;
+  for (const auto& [mdt, lane] : lanes_)
+    for (const auto& [id, number] : lane.directories) ids.push_back({id});
+  return ids;
+}
+
 void BatchQueue::add(BatchedChange change, Pace pace, Answer<Outcome> answer) {
   const uint16_t mdt = mdtOf(change);
   const std::lock_guard lock(mutex_);
@@ -144,6 +160,8 @@ void BatchQueue::append(Lane& lane, Waiting waiting) {
   const uint64_t number = ++lane.added;
   if (change.inode != kNoInode) lane.inodes[change.inode.value] = number;
   if (change.isMutation()) lane.inodes[change.directory.value] = number;
+  if (change.isMutation()) lane.directories[change.directory.value] = number;
+  if (change.kind == Kind::kRmdir) lane.directories.erase(change.inode.value);
   if (change.changesEntry()) lane.entries[keyOf(change.directory, change.name)] = number;
   if (const InodeId whole = wholeDirectoryOf(change); whole != kNoInode)
     lane.entries[keyOf(whole, {})] = number;
@@ -233,6 +251,18 @@ void BatchQueue::after(uint16_t mdt, Numbers Lane::* numbers, std::initializer_l
   schedule(mdt, lane);
 }
 
+void BatchQueue::afterMdt(uint16_t mdt, Next next) {
+  std::unique_lock lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  if (lane.settled == lane.added) {
+    lock.unlock();
+    return next();
+  }
+  lane.waiters.emplace(lane.added, std::move(next));
+  lane.wanted = lane.added;
+  schedule(mdt, lane);
+}
+
 void BatchQueue::afterAll(Next next) {
   afterLanes(0, std::move(next));
 }
@@ -246,12 +276,10 @@ void BatchQueue::afterLanes(uint16_t firstMdt, Next next) {
     lock.unlock();
     return next();
   }
-  auto& [mdt, lane] = *busy;
-  lane.waiters.emplace(lane.added, [this, rest = mdt + 1, next = std::move(next)]() mutable {
-    afterLanes(rest, std::move(next));
-  });
-  lane.wanted = lane.added;
-  schedule(mdt, lane);
+  const uint16_t mdt = busy->first;
+  lock.unlock();
+  afterMdt(mdt,
+           [this, mdt, next = std::move(next)]() mutable { afterLanes(mdt + 1, std::move(next)); });
 }
 
 bool BatchQueue::mayBeOutdated(InodeId directory, uint64_t mark) {
@@ -263,21 +291,14 @@ bool BatchQueue::mayBeOutdated(InodeId directory, uint64_t mark) {
 // ---- time ----
 
 Time BatchQueue::now(uint16_t mdt) {
-  constexpr int64_t kPerSecond = 1'000'000'000;
   const std::lock_guard lock(mutex_);
-  Lane& lane = lanes_[mdt];
-  const int64_t nanoseconds =
-      lane.mdsTime.nanoseconds + std::chrono::nanoseconds(Clock::now() - lane.mdsTimeAt).count();
-  const Time estimate{lane.mdsTime.seconds + (nanoseconds / kPerSecond),
-                      static_cast<uint32_t>(nanoseconds % kPerSecond)};
-  return lane.lastTime = std::max(lane.lastTime, estimate);
+  const Time ofNode = realtime();
+  return lanes_[mdt].clock.next(ofNode, Clock::now());
 }
 
-void BatchQueue::noteClock(uint16_t mdt, Time time) {
+void BatchQueue::noteClock(uint16_t mdt, const ChangeClock::Reading& reading) {
   const std::lock_guard lock(mutex_);
-  Lane& lane = lanes_[mdt];
-  lane.mdsTime = time;
-  lane.mdsTimeAt = Clock::now();
+  lanes_[mdt].clock.note(reading);
 }
 
 // ---- sending ----
@@ -384,13 +405,14 @@ std::vector<BatchQueue::Next> BatchQueue::advance(uint16_t mdt, const Batch& bat
     if (!change.isMutation()) continue;
     settledAt_[slotOf(change.directory)] = settled_;
     erase(lane.inodes, change.directory.value);
+    erase(lane.directories, change.directory.value);
     erase(lane.entries, keyOf(wholeDirectoryOf(change), {}));
     erase(lane.entries, keyOf(change.directory, change.name));
   }
   std::vector<Next> ready;
   while (!lane.waiters.empty() && lane.waiters.begin()->first <= lane.settled)
     ready.push_back(std::move(lane.waiters.extract(lane.waiters.begin()).mapped()));
-  if (retimed) lane.lastTime = {};
+  if (retimed) lane.clock.noteRetimed(Clock::now());
   if (lane.waiting.empty()) lane.batchMax = kBatchChangesMax;
   lane.sending = false;
   schedule(mdt, lane);

@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/dirops/change_clock.h"
 #include "client/dirops/recorded_change.h"
 #include "client/mds/mds_call.h"
 #include "client/mds/mds_client.h"
@@ -59,16 +60,20 @@ class BatchQueue {
   void noteSession(SessionId session);
 
   bool isFull(uint16_t mdt);
+  bool isEmpty();
+  // Those with queued changes, except the ones that a queued change removes.
+  std::vector<InodeId> changedDirectories();
   // `answer` may be empty. It gets a node only for a report.
   void add(BatchedChange change, Pace pace = Pace::kGather, Answer<Outcome> answer = nullptr);
 
   // These run `next` when the changes that are queued now are durable or have failed: those of a
-  // file or of a directory's entries, those of one entry, or all. Without any it runs at once.
-  // Every entry, even the empty name, also waits for the mkdir of its directory and for new
+  // file or of a directory's entries, those of one entry or one MDT, or all. Without any it runs at
+  // once. Every entry, even the empty name, also waits for the mkdir of its directory and for new
   // attributes in it.
   void afterInode(InodeId inode, Next next);
   void afterInodes(std::vector<InodeId> inodes, Next next);
   void afterEntry(InodeId directory, std::string_view name, Next next);
+  void afterMdt(uint16_t mdt, Next next);
   void afterAll(Next next);
 
   // For a request that has not waited for a directory, but whose reply describes it. Take `mark`
@@ -76,9 +81,9 @@ class BatchQueue {
   uint64_t mark() const { return settled_; }
   bool mayBeOutdated(InodeId directory, uint64_t mark);
 
-  // The time for a local change. It stays behind the MDS's clock, because that one orders replies.
+  // The time for a local change.
   Time now(uint16_t mdt);
-  void noteClock(uint16_t mdt, Time time);
+  void noteClock(uint16_t mdt, const ChangeClock::Reading& reading);
 
   // The session has ended. What is queued fails, and is never sent in the next one.
   void lose(uint16_t mdt);
@@ -111,12 +116,11 @@ class BatchQueue {
     std::deque<Waiting> waiting;
     SessionId session;
     uint64_t added = 0, settled = 0, lost = 0, wanted = 0;  // each up to that number
-    Numbers inodes, entries;                                // their last unsettled change
+    Numbers inodes, entries, directories;                   // their last unsettled change
     std::multimap<uint64_t, Next> waiters;
     size_t batchMax = kBatchChangesMax;
     bool sending = false, gathering = false, posted = false;
-    Time mdsTime, lastTime;
-    Clock::time_point mdsTimeAt;
+    ChangeClock clock;
   };
 
   static constexpr size_t kSettledSlots = 1024;

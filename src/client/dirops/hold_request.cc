@@ -20,10 +20,11 @@ std::unique_ptr<MdsCall> makeHoldRequest(const HoldWanted& wanted, Answer<Number
     call.setIfAlone(wanted.ifAlone);
     return call.send();
   };
-  auto decode = [wanted](auto& response) {
+  auto decode = [wanted, askedAt = std::chrono::steady_clock::now()](auto& response) {
     NumberGrant grant{.first = {response.getFirst()},
                       .layouts = {},
                       .mdsTime = decodeTime(response.getNow()),
+                      .askedAt = askedAt,
                       .allKinds = response.getAllKinds(),
                       .forSubdirectories = response.getForSubdirectories(),
                       .room = response.getRoom()};

@@ -22,6 +22,7 @@ struct NumberGrant {
   InodeId first;
   std::vector<std::shared_ptr<const Layout>> layouts;
   Time mdsTime;
+  std::chrono::steady_clock::time_point askedAt;
   bool allKinds = false, forSubdirectories = false;
   uint64_t room = UINT64_MAX;
 

@@ -78,13 +78,13 @@ void AppendTurns::end(InodeId inode) {
 
 // ---- when others come, or may have come ----
 
-void AppendTurns::tell(std::function<void()> done) {
+void AppendTurns::tell(uint16_t mdt, std::function<void()> done) {
   std::shared_ptr<void> untilTold(nullptr, [done = std::move(done)](void*) { done(); });
   std::vector<FileLock> untold;
   {
     std::lock_guard lock(mutex_);
     for (auto& [inode, file] : files_) {
-      if (!file.had || file.answered) continue;
+      if (!file.had || file.answered || inode.birthMdt() != mdt) continue;
       file.untilTold.push_back(untilTold);
       if (!std::exchange(file.asked, true)) untold.push_back(file.lock);
     }

@@ -207,9 +207,9 @@ HeldWrite& WriteBack::add(const InodePtr& inode, HeldWrite write) {
     if (shareHeldWindow(earlier.extent, write.extent)) stopGathering(earlier);
   write.lost = {write.session, &write.session->lost};
   ++held_;
-  if (write.isGranted) {
+  if (inode->held.empty()) {
     const MutexLock lock(mutex_);
-    filesBehind_[inode->id] = inode;
+    bufferedFiles_[inode->id] = inode;
   }
   return inode->held.emplace_back(std::move(write));
 }
@@ -308,7 +308,7 @@ void WriteBack::finish(const InodePtr& inode, Held write, const Result<Verifiers
     --held_;
     if (inode->held.empty()) {
       const MutexLock inner(mutex_);
-      filesBehind_.erase(inode->id);
+      bufferedFiles_.erase(inode->id);
     }
   }
   sendReady(inode);
@@ -321,11 +321,11 @@ bool WriteBack::isStuck(Inode& inode) const {
   });
 }
 
-std::vector<InodePtr> WriteBack::filesBehind() {
+std::vector<InodePtr> WriteBack::bufferedFiles() {
   std::vector<InodePtr> files;
   if (isEmpty()) return files;
   const MutexLock lock(mutex_);
-  for (const auto& [id, weak] : filesBehind_)
+  for (const auto& [id, weak] : bufferedFiles_)
     if (auto file = weak.lock()) files.push_back(std::move(file));
   return files;
 }

@@ -64,8 +64,7 @@ class WriteBack {
   // A flush would wait for an OST that is down.
   bool isStuck(Inode& inode) const;
   bool isEmpty() const { return held_ == 0; }
-  // The files that have writes of kBehind.
-  std::vector<InodePtr> filesBehind() EXCLUDES(mutex_);
+  std::vector<InodePtr> bufferedFiles() EXCLUDES(mutex_);
   void trim() { buffers_->trim(); }
 
   // For a process that takes over, before it starts. Takes a record of stage kBuffered if its data
@@ -101,7 +100,7 @@ class WriteBack {
 
   Mutex mutex_;  // after that of an inode
   std::map<uint16_t, std::shared_ptr<WriteSession>> sessions_ GUARDED_BY(mutex_);  // by MDT
-  std::map<InodeId, std::weak_ptr<Inode>> filesBehind_ GUARDED_BY(mutex_);
+  std::map<InodeId, std::weak_ptr<Inode>> bufferedFiles_ GUARDED_BY(mutex_);
 };
 
 }  // namespace trainfs::client

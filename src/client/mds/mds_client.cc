@@ -83,7 +83,7 @@ class KjMdsClient final : public MdsClient {
     dirops_->queue().afterInodes(std::move(inodes),
                                  [this, change = Change{std::move(identity), std::move(op)}, urgent,
                                   answer = std::move(answer)]() mutable {
-                                   router_.send(std::move(change), urgent, std::move(answer));
+                                   sendBesideQueue(std::move(change), urgent, std::move(answer));
                                  });
   }
 
@@ -246,6 +246,18 @@ class KjMdsClient final : public MdsClient {
 
  private:
   using Rpc = rpc::Session::Client;
+
+  // Queued removals in other directories may free the quota that the change lacks.
+  void sendBesideQueue(Change change, bool urgent, Answer<Outcome> answer) {
+    if (dirops_->queue().isEmpty())
+      return router_.send(std::move(change), urgent, std::move(answer));
+    auto replied = [this, change, urgent, answer = std::move(answer)](Result<Outcome> outcome) {
+      if (outcome.errnoOrZero() != EDQUOT) return answer(std::move(outcome));
+      dirops_->queue().afterMdt(placeOf(change.op).inode.birthMdt(),
+                                [=, this] { router_.send(change, urgent, answer); });
+    };
+    router_.send(std::move(change), urgent, std::move(replied));
+  }
 
   std::optional<AsyncDirops> makeDirops(MdsEvents& events) {
     // Only a mount has records, and write-behind can be turned on for it at any time.

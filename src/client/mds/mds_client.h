@@ -190,7 +190,7 @@ class MdsEvents {
   // Another client is about to change this. `done` may be called from any thread, once, when
   // nothing of it is kept any more: with the inodes concerned.
   using Forgotten = std::function<void(std::vector<InodeId>)>;
-  virtual void recalled(const std::vector<Recall>& recalls, Forgotten done) = 0;
+  virtual void recalled(uint16_t mdt, const std::vector<Recall>& recalls, Forgotten done) = 0;
   // Others keep pages of a file that is written here: MdsClient::wrote is to be called from now on.
   virtual void tellWrites(InodeId inode) = 0;
   // Another client has extended a file that is open here. `done` may be called from any thread,

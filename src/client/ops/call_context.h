@@ -36,6 +36,13 @@ class CallContext {
   // operation makes its first call of this before it returns to its caller.
   virtual Identity identityWithGroups() { return identity_; }
 
+  // These decide who is told of a lost change. 0: unknown.
+  virtual int processId() const { return 0; }
+  virtual int processGroup() const { return 0; }
+  CallingProcess process() const { return {processId(), processGroup()}; }
+  // False for the close that the kernel makes when a process exits or executes a program.
+  virtual bool seesResult() const { return !hasGivenUp(); }
+
   // The caller stops waiting, for example because its process is being killed.
   virtual void giveUp();
   virtual bool hasGivenUp() const;

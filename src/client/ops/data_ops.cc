@@ -105,11 +105,10 @@ void append(Client& client, const InodePtr& inode, const WriteRequest& request,
                                  request.transfer);
 }
 
-Answer<size_t> afterSync(Client& client, const FileHandle& handle, Answer<size_t> answer) {
-  return [&client, inode = handle.inode, losses = handle.losses,
-          answer = std::move(answer)](Result<size_t> written) {
+Answer<size_t> afterSync(const CallPtr& call, const FileHandle& handle, Answer<size_t> answer) {
+  return [call, handle, answer = std::move(answer)](Result<size_t> written) {
     if (!written) return answer(written);
-    client.files().syncs().sync(inode, losses, [answer, written](Status synced) {
+    sync(call, handle, [answer, written](Status synced) {
       if (!synced) return answer(synced.error());
       answer(written);
     });
@@ -231,7 +230,8 @@ void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& re
   const auto inode = handle.inode;
   if (request.mode.fromMapping)
     return client.mappedWrites().write(inode, request.offsetBytes, request.data, std::move(answer));
-  if (request.mode.durable) answer = afterSync(client, handle, std::move(answer));
+  if (handle.users) handle.users->noteWriter(call->processId());
+  if (request.mode.durable) answer = afterSync(call, handle, std::move(answer));
   if (writeClearsSetGroupId(*call, *inode, request.mode))
     answer = afterClearingPrivileges(client, inode, call->identity(), std::move(answer));
   const FileRange range{request.offsetBytes, request.data.size()};

@@ -1,5 +1,5 @@
 // Operations on the data of an open file. The rules for all operations are in call_context.h. None
-// of them uses the handle after it has returned. FileSync::sync() is fsync.
+// of them uses the handle after it has returned.
 #pragma once
 
 #include <cstddef>

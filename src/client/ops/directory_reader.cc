@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/ops/local_change.h"
+#include "client/ops/order/loss_checks.h"
 
 namespace trainfs::client::ops {
 
@@ -30,13 +31,10 @@ DirectoryReader::DirectoryReader(Client& client, InodeId directory, int flags)
   losses_ = directory_->losses.newMark();
 }
 
-void DirectoryReader::sync(Answer<Done> answer) {
+void DirectoryReader::sync(const CallPtr& call, Answer<Done> answer) {
   client_.mds().afterLocalChanges(
-      directory_->id, [directory = directory_, mark = losses_, answer = std::move(answer)] {
-        MutexLock lock(directory->mutex);
-        const Status status = directory->losses.take(mark);
-        lock.unlock();
-        answer(status);
+      directory_->id, [call, directory = directory_, mark = losses_, answer = std::move(answer)] {
+        checkSync(call, directory, mark, Done{}, answer);
       });
 }
 
@@ -201,6 +199,12 @@ void DirectoryReader::copyEntries(DirectorySink& sink, Position position) const 
     }
     auto inode = inodes.obtain(node.attributes.inode);
     auto taken = inodes.take(*inode, node, page_.askedAt);
+    // The kernel takes the size even of attributes that it may not cache.
+    if (!taken.current && S_ISREG(node.attributes.mode)) {
+      inodes.dropIfUnused(inode->id);
+      if (!sink.addName(entry.name.c_str(), inode->id, node.attributes.mode, entry.cookie)) return;
+      continue;
+    }
     ToldName name{directory_->id, entry.name};
     if (!sink.addEntry({inode, taken, std::move(name)}, entry.cookie)) return;
     inodes.setParent(*inode, directory_->id);

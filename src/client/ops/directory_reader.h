@@ -54,7 +54,7 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
 
   void read(const CallPtr& call, Position position, Answer<Batch> answer);
   // Makes this client's changes of the entries durable. An error, once: one of them was lost.
-  void sync(Answer<Done> answer);
+  void sync(const CallPtr& call, Answer<Done> answer);
   // The value of its Losses::Mark, for another process that takes the handle over.
   uint64_t lossMark() const;
   void inheritLossMark(uint64_t earlier);

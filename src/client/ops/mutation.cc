@@ -7,8 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include "client/dirops/async_dirops.h"
 #include "client/ops/entry_change.h"
 #include "client/ops/local_change.h"
+#include "client/ops/order/loss_checks.h"
 #include "striping/layout_text.h"
 
 namespace trainfs::client::ops {
@@ -83,24 +85,44 @@ struct StartedMutation {
   Answer<Outcome> answer;
 };
 
+// The queued changes in its directories may still be lost, and the mutation must then fail.
+void sendAfterQueue(StartedMutation mutation) {
+  AsyncDirops* dirops = mutation.call->client().mds().asyncDirops();
+  auto directories = directoriesOf(mutation.op);
+  auto send = [mutation = std::move(mutation), directories]() mutable {
+    if (const Status whole = checkChangeIn(*mutation.call, directories); !whole)
+      return mutation.answer(whole.error());
+    mutation.call->client().mds().execute(std::move(mutation.identity), std::move(mutation.op),
+                                          std::move(mutation.answer));
+  };
+  if (dirops == nullptr) return send();
+  dirops->queue().afterInodes(std::move(directories), std::move(send));
+}
+
 void carryOut(StartedMutation mutation, const InDoubt& inDoubt) {
   auto& client = mutation.call->client();
+  auto directories = directoriesOf(mutation.op);
+  if (const Status whole = checkChangeIn(*mutation.call, directories); !whole)
+    return mutation.answer(whole.error());
   const Instant askedAt = client.inodes().now();
   auto local = LocalChange::plan(client, mutation.identity, mutation.op);
   auto entries = std::make_shared<EntryChange>(client.inodes(), mutation.op);
-  auto replied = [call = mutation.call, &client, directories = directoriesOf(mutation.op), entries,
-                  askedAt, answer = std::move(mutation.answer), inDoubt](Result<Outcome> outcome) {
+  auto replied = [call = mutation.call, &client, directories = std::move(directories), entries,
+                  repairs = watchRepairs(client.inodes().lossLedger(), mutation.op), askedAt,
+                  answer = std::move(mutation.answer), inDoubt](Result<Outcome> outcome) {
     // A caller that gave up has released the kernel's lock on the directory, so the upper cache
     // may have looked the name up before the mutation took effect.
     const bool late = call->hasGivenUp() && outcome.ok();
     updateDirectories(client.inodes(), directories, outcome, askedAt);
     entries->finish(outcome ? &*outcome : nullptr);
+    if (outcome && repairs) repairs(*outcome);
     answer(std::move(outcome));
     if (late) client.forgetLateMutation();
   };
   if (auto outcome = local ? local->run() : std::nullopt) return replied(*std::move(outcome));
   noteSynchronous(client, mutation.identity, mutation.op);
-  client.mds().execute(std::move(mutation.identity), std::move(mutation.op), std::move(replied));
+  mutation.answer = std::move(replied);
+  sendAfterQueue(std::move(mutation));
 }
 
 }  // namespace

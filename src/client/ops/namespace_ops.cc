@@ -11,7 +11,7 @@
 
 #include "client/dirops/async_dirops.h"
 #include "client/ops/mutation.h"
-#include "client/ops/rename_order.h"
+#include "client/ops/order/rename_order.h"
 
 namespace trainfs::client::ops {
 
@@ -271,7 +271,10 @@ void link(const CallPtr& call, const LinkOp& op, Answer<Entry> answer) {
     if (taken.current) return answer(Entry{inode, taken, name});
     answerWithNewest(client, inode, name, answer);
   };
-  execute(call, call->identity(), op, std::move(replied));
+  prepareLink(call, op, [call, op, replied = std::move(replied)](Status ready) {
+    if (!ready) return replied(ready.error());
+    execute(call, call->identity(), op, replied);
+  });
 }
 
 void unlink(const CallPtr& call, const UnlinkOp& op, Answer<Done> answer) {
@@ -283,7 +286,8 @@ void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer) {
 }
 
 void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
-  afterWorkInRenamed(call->client(), op, [call, op, answer = std::move(answer)] {
+  prepareRename(call, op, [call, op, answer = std::move(answer)](Status ready) {
+    if (!ready) return answer(ready);
     removeEntry(call, op.newParent, op.newName, op, answer);
   });
 }

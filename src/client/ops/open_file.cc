@@ -9,9 +9,11 @@
 #include <utility>
 
 #include "client/file/file_flags.h"
+#include "client/file/only_once.h"
 #include "client/heat/read_heat.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/mutation.h"
+#include "client/ops/order/loss_checks.h"
 #include "striping/layout.h"
 
 namespace trainfs::client::ops {
@@ -42,10 +44,12 @@ void uncountUse(const FileHandle& handle) {
 }
 
 // For an inode that FileHandles has opened.
-FileHandle finishHandle(FileHandle handle) {
+FileHandle finishHandle(const CallContext& call, FileHandle handle) {
+  if (handle.writing) handle.users = std::make_shared<HandleUsers>(call.processId());
   auto& inode = *handle.inode;
   const MutexLock lock(inode.mutex);
   handle.losses = inode.losses.newMark();
+  handle.lossesAtOpen = inode.losses.count();
   handle.appendOnly = handle.writing && (inode.attributes.flags & FS_APPEND_FL) != 0;
   return handle;
 }
@@ -62,11 +66,49 @@ void hintDataOnMdt(Client& client, Inode& inode) {
   if (directory != kNoInode) client.namesAhead().openedOnMdt(directory);
 }
 
+// A lock file that was lost may have protected the file.
+Status admitWriter(CallContext& call, Inode& inode, int flags) {
+  if (!mayOpenToWrite(flagsOf(inode), flags)) return Errno(protectionError(flagsOf(inode)));
+  return checkChangeIn(call, {call.client().inodes().parentOf(inode.id)});
+}
+
+// ---- close ----
+
+// The error stays for the handle's fsync, and for the close of each role until one has seen it.
+Status takeCloseError(const CallContext& call, const FileHandle& handle, HandleUsers::Role role) {
+  Inode& inode = *handle.inode;
+  uint64_t& told = handle.users->toldTo(role);
+  MutexLock lock(inode.mutex);
+  const Status status = inode.losses.since(std::max(*handle.losses, told));
+  lock.unlock();
+  if (status || !call.seesResult()) return status;
+  lock.lock();
+  if (role != HandleUsers::Role::kUnknown) told = inode.losses.count();
+  inode.losses.noteTold();
+  return status;
+}
+
+// The process may have stored into a mapping of the file, so this waits briefly for those pages. A
+// reader may have lost a lock.
+void flushForNonWriter(Client& client, const FileHandle& handle, Answer<Done> answer) {
+  Inode& inode = *handle.inode;
+  MutexLock lock(inode.mutex);
+  const Status status = handle.writing
+                            ? Status(Done{})
+                            : inode.losses.since(std::max(*handle.losses, handle.lossesAtOpen));
+  lock.unlock();
+  if (inode.writes.isIdle()) return answer(status);
+  const auto reply = onlyOnce([status, answer = std::move(answer)] { answer(status); });
+  client.alarms().after(MappedWrites::kReplyWithin, reply);
+  inode.writes.afterWriteBacks(PendingWrites::Stage::kVisible, reply);
+}
+
 // ---- create ----
 
 // The MDS has created the file and recorded it as open.
-CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Outcome& outcome,
-                         Instant askedAt) {
+CreatedFile adoptCreated(const CallContext& call, const CreateOp& op, int flags,
+                         const Outcome& outcome, Instant askedAt) {
+  auto& client = call.client();
   const auto& node = *outcome.node;
   auto inode = client.inodes().obtain(node.attributes.inode);
   const bool writing = op.opening == Opening::kWriting;
@@ -82,7 +124,7 @@ CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Ou
     else
       client.files().reports().noteRoom(*inode, node.room);
   }
-  return {finishHandle(countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
+  return {finishHandle(call, countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
 }
 
 struct Creation {
@@ -119,7 +161,7 @@ void openExisting(const CreationPtr& creation, InodeId id) {
   const bool writing = creation->op.opening == Opening::kWriting;
   auto finish = [=, &client](const Result<Inodes::Taken>& taken) {
     if (taken) {
-      auto handle = finishHandle(countUse(inode, creation->flags));
+      auto handle = finishHandle(*creation->call, countUse(inode, creation->flags));
       return creation->answer(CreatedFile{std::move(handle), {inode, *taken, {}}});
     }
     client.files().handles().close(inode, writing);
@@ -150,10 +192,10 @@ void openOnLastAttempt(const CreationPtr& creation) {
 // The MDS always creates exclusively.
 void startCreation(const CreationPtr& creation) {
   auto& client = creation->call->client();
-  auto replied = [creation, &client, askedAt = client.inodes().now()](Result<Outcome> outcome) {
+  auto replied = [creation, askedAt = client.inodes().now()](Result<Outcome> outcome) {
     if (outcome)
       return creation->answer(
-          adoptCreated(client, creation->op, creation->flags, *outcome, askedAt));
+          adoptCreated(*creation->call, creation->op, creation->flags, *outcome, askedAt));
     if (outcome.error() != Errno(EEXIST) || (creation->flags & O_EXCL) != 0)
       return creation->answer(outcome.error());
     if (creation->retriesLeft == 0 || !creation->call->isLastAttempt())
@@ -169,11 +211,11 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
   auto& client = call->client();
   auto inode = client.inodes().obtain(id);
   const bool writing = isWriting(flags);
-  Answer<Done> opened = [&client, handle = countUse(inode, flags), flags,
+  Answer<Done> opened = [call, &client, handle = countUse(inode, flags), flags,
                          answer = std::move(answer)](Status status) {
-    if (status && handle.writing && !mayOpenToWrite(flagsOf(*handle.inode), flags)) {
-      client.files().handles().close(handle.inode, handle.writing);
-      status = Errno(protectionError(flagsOf(*handle.inode)));
+    if (status && handle.writing) {
+      status = admitWriter(*call, *handle.inode, flags);
+      if (!status) client.files().handles().close(handle.inode, handle.writing);
     }
     if (!status) {
       uncountUse(handle);
@@ -181,7 +223,7 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
     }
     if (!handle.writing) hintDataOnMdt(client, *handle.inode);
     client.heat().opened(handle.inode->id, flags);
-    answer(finishHandle(handle));
+    answer(finishHandle(*call, handle));
   };
   auto start = [call, inode, writing, opened = std::move(opened)]() mutable {
     if (call->hasGivenUp()) return opened(Errno(EINTR));
@@ -198,6 +240,8 @@ FileHandle inheritHandle(Client& client, InodeId id, int flags, uint64_t lossMar
   client.inodes().addHandle(handle.inode, handle.writing);
   const MutexLock lock(handle.inode->mutex);
   handle.losses = handle.inode->losses.inheritMark(lossMark);
+  handle.lossesAtOpen = *handle.losses;
+  if (handle.writing) handle.users = std::make_shared<HandleUsers>(0);
   return handle;
 }
 
@@ -218,12 +262,10 @@ void createUnnamed(const CallPtr& call, InodeId parent, uint32_t mode, int flags
               .opening = Opening::kWriting,
               .unnamed = true,
               .linkable = (flags & O_EXCL) == 0};
-  executeCreate(
-      call, op,
-      [&client = call->client(), op, flags, answer = std::move(answer)](Result<Outcome> outcome) {
-        if (!outcome) return answer(outcome.error());
-        answer(adoptCreated(client, op, flags, *outcome, 0));
-      });
+  executeCreate(call, op, [call, op, flags, answer = std::move(answer)](Result<Outcome> outcome) {
+    if (!outcome) return answer(outcome.error());
+    answer(adoptCreated(*call, op, flags, *outcome, 0));
+  });
 }
 
 void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, Answer<Done> answer) {
@@ -233,7 +275,21 @@ void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, An
                  answer = std::move(answer)](Status flushed) {
     client.locks().closed(id, lockOwner, [answer, flushed] { answer(flushed); });
   };
-  client.files().syncs().flush(handle.inode, handle.writing, handle.losses, std::move(unlock));
+  const auto role =
+      handle.writing ? handle.users->roleOf(call->processId()) : HandleUsers::Role::kBystander;
+  if (role == HandleUsers::Role::kBystander)
+    return flushForNonWriter(client, handle, std::move(unlock));
+  client.files().syncs().flush(handle.inode, true, nullptr,
+                               [call, handle, role, unlock = std::move(unlock)](Status flushed) {
+                                 const Status whole = takeCloseError(*call, handle, role);
+                                 unlock(whole ? flushed : whole);
+                               });
+}
+
+void sync(const CallPtr& call, const FileHandle& handle, Answer<Done> answer) {
+  auto check = [call, inode = handle.inode, mark = handle.losses, answer = std::move(answer)](
+                   Status synced) { checkSync(call, inode, mark, synced, answer); };
+  call->client().files().syncs().sync(handle.inode, nullptr, std::move(check));
 }
 
 void close(Client& client, const FileHandle& handle) {

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
+#include "client/loss/handle_users.h"
 #include "client/ops/call_context.h"
 #include "client/ops/namespace_ops.h"
 
@@ -19,6 +21,8 @@ struct FileHandle {
   bool appendOnly = false;  // the file had the append-only flag when it was opened for writing
   bool mappable = false;    // it was not opened with O_WRONLY
   bool executing = false;
+  uint64_t lossesAtOpen = 0;                // Losses::count()
+  std::shared_ptr<HandleUsers> users = {};  // null unless it is for writing
 };
 
 // The flag that the kernel adds for execve(2). An open with it fails with ETXTBSY while another
@@ -44,8 +48,11 @@ void createUnnamed(const CallPtr& call, InodeId parent, uint32_t mode, int flags
                    Answer<CreatedFile> answer);
 
 // What close(2) does for each descriptor: makes the writes visible to other clients, reports lost
-// writes, and releases the record locks of `lockOwner`.
+// writes, and releases the record locks of `lockOwner`. For a process that has not written through
+// the handle or opened it for writing, it does not wait for buffered writes.
 void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, Answer<Done> answer);
+// fsync(2).
+void sync(const CallPtr& call, const FileHandle& handle, Answer<Done> answer);
 void close(Client& client, const FileHandle& handle);
 
 }  // namespace trainfs::client::ops

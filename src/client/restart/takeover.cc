@@ -65,6 +65,7 @@ Takeover::Takeover(Client& client, bool keepsCaches)
   client_.adoptKey();
   client_.inheritedCaches().add();
   uncovered_ = client_.inodes().inheritLookups(keepsCaches);
+  client_.lostChanges().inherit();
   inheritPast();
   inheritChanges();
   inheritMutations();

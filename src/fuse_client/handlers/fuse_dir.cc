@@ -153,7 +153,7 @@ void fsyncdir(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
   auto request = Request::begin(req);
   auto reader = request->mount().handles().directory(file->fh);
   if (!reader) return request->error(EBADF);
-  reader->sync(request->replyWithStatus());
+  reader->sync(request, request->replyWithStatus());
 }
 
 }  // namespace

@@ -44,7 +44,7 @@ void fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
   if (handle == nullptr) return;
   auto sync = [request, file = handle->file](const Result<Inodes::Taken>& known) {
     if (!known) return request->error(isGone(known.errnoOrZero()) ? EIO : known.error().code());
-    request->client().files().syncs().sync(file.inode, file.losses, request->replyWithStatus());
+    ops::sync(request, file, request->replyWithStatus());
   };
   // A handle of an earlier process may not have been used yet.
   const auto inode = handle->file.inode;

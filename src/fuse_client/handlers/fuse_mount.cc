@@ -8,6 +8,7 @@
 #include "client/activity/activity_meter.h"
 #include "client/memory_cache/usable_memory.h"
 #include "fuse_client/handlers/fuse_handle.h"
+#include "fuse_client/kernel/thread_progress.h"
 #include "process/host_counters.h"
 
 namespace trainfs::client {
@@ -54,6 +55,7 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
       control_(control),
       restart_(std::move(restart)) {
   client_.activity().setHooks({[this] { return facts(); }, [this] { throttle_.startAll(); }});
+  client_.lostChanges().setProcessList(listProcesses);
   client_.inodes().entries().setLimit(options.entryCache);
   follow(options);
 }

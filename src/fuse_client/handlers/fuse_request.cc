@@ -14,7 +14,9 @@
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/kernel/listing_lease.h"
 #include "fuse_client/kernel/receive_loop.h"
+#include "fuse_client/kernel/thread_progress.h"
 #include "protocol/permissions.h"
+#include "striping/size_rule.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client {
@@ -239,6 +241,18 @@ bool Request::blocksMoveFrom(fuse_ino_t directory) const {
          (node_ == directory || newParent_ == directory);
 }
 
+int Request::processId() const {
+  return processOf(caller_);
+}
+
+int Request::processGroup() const {
+  return caller_ == 0 ? 0 : std::max(getpgid(caller_), 0);
+}
+
+bool Request::seesResult() const {
+  return !answered() && closeCauseOf(caller_) == CloseCause::kCall;
+}
+
 bool Request::isLastAttempt() {
   return mount_.secondTries().has(caller_);
 }
@@ -308,6 +322,9 @@ Inodes::Taken Request::withoutRace(Inode& inode, Inodes::Taken taken) const {
   bool question = kind_ == RequestKind::kLookup || kind_ == RequestKind::kGetattr;
   const MutexLock lock(inode.mutex);
   taken.current &= question || inode.lookups == 0;
+  // Nor does it keep the size from a write that has returned since.
+  if (!question && S_ISREG(taken.attributes.mode) && !taken.estimated)
+    striping::takeLaterSize(taken.attributes, inode.present());
   return taken;
 }
 
@@ -403,11 +420,11 @@ bool Request::correctsSizeFirst(Inode& inode, const Inodes::Taken& taken, Attrib
 
 void Request::attributes(Inode& inode, const Inodes::Taken& taken) {
   if (correctsSizeFirst(inode, taken, &Request::attributes) || !claim()) return;
-  auto attributes = toStat(taken.attributes);
-  inode.shownSizeBytes = taken.attributes.sizeBytes;
+  const auto shown = withoutRace(inode, taken);
+  auto attributes = toStat(shown.attributes);
+  inode.shownSizeBytes = shown.attributes.sizeBytes;
   Coherence::Answering answering(client().coherence());
-  fuse_reply_attr(request_, &attributes,
-                  attributesTimeout(inode, withoutRace(inode, taken), answering));
+  fuse_reply_attr(request_, &attributes, attributesTimeout(inode, shown, answering));
 }
 
 void Request::attributesWithBirth(Inode& inode, const Inodes::Taken& taken) {

@@ -102,6 +102,9 @@ class Request final : public CallContext,
   // Only the first call asks the kernel, and it must come from the handler: the kernel's request
   // ends with the reply, and a killed caller may get its reply at any time after that.
   Identity identityWithGroups() override;
+  int processId() const override;
+  int processGroup() const override;
+  bool seesResult() const override;
   // See SecondTries.
   bool isLastAttempt() override;
   void holdOpen(const InodePtr& inode, const Answer<Done>& answer) override;

@@ -1,4 +1,5 @@
 #include "fuse_client/handlers/interrupt_watch.h"
+#include "fuse_client/kernel/thread_progress.h"
 
 #include <signal.h>
 #include <sys/wait.h>
@@ -32,15 +33,16 @@ bool isStalledFill(const Request& request) {
 
 // The signal is no longer pending while a killed thread closes its files. Field 52 is its exit code.
 // A process that exits by itself ignores SIGKILL from then on, and never sees the result of a
-// close. So it does not wait for an OST that is down.
+// close. So it does not wait for an OST that is down. During an exec, `ps` waits for the close.
 bool endsForExit(const Request& flush) {
+  if (const CloseCause cause = closeCauseOf(flush.caller()); cause != CloseCause::kExit)
+    return cause == CloseCause::kExec;
   constexpr int kExitCodeAfterName = 50;
-  constexpr long kExiting = 4;  // PF_EXITING, in field 9
   std::ifstream file("/proc/" + std::to_string(flush.caller()) + "/stat");
   const std::string text(std::istreambuf_iterator<char>(file), {});
   std::istringstream rest(text.substr(text.rfind(')') + 1));
   const std::vector<std::string> fields(std::istream_iterator<std::string>(rest), {});
-  return fields.size() >= kExitCodeAfterName && (std::atol(fields[6].c_str()) & kExiting) != 0 &&
+  return fields.size() >= kExitCodeAfterName &&
          (WIFSIGNALED(std::atoi(fields[kExitCodeAfterName - 1].c_str())) || flush.needsDownOst());
 }
 }  // namespace

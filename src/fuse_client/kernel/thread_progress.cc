@@ -4,11 +4,14 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <charconv>
+#include <csignal>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 #include <string_view>
 #include <system_error>
 
@@ -68,6 +71,45 @@ std::optional<uint64_t> capabilitiesOf(int thread) {
   for (std::string line; std::getline(status, line);)
     if (line.starts_with(kField)) return std::strtoull(line.c_str() + kField.size(), nullptr, 16);
   return std::nullopt;
+}
+
+// Signal 0 tests a guess, which is much faster than reading /proc.
+int processOf(int thread) {
+  constexpr std::string_view kLabel = "\nTgid:\t";
+  static std::array<std::atomic<int>, 1024> guesses;
+  if (thread <= 0) return 0;
+  auto& guess = guesses.at(thread % guesses.size());
+  for (const int process : {thread, guess.load()})
+    if (process != 0 && (tgkill(process, thread, 0) == 0 || errno == EPERM)) return process;
+  const auto status = startOfProcFile(thread, "status");
+  const size_t label = status ? status->find(kLabel) : std::string::npos;
+  if (label == std::string::npos) return 0;
+  int process = 0;
+  std::from_chars(status->data() + label + kLabel.size(), status->data() + status->size(), process);
+  return guess = process;
+}
+
+std::vector<int> listProcesses() {
+  std::vector<int> processes;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at("/proc", error), end; !error && at != end;
+       at.increment(error)) {
+    const std::string name = at->path().filename();
+    int process = 0;
+    std::from_chars(name.data(), name.data() + name.size(), process);
+    if (process != 0) processes.push_back(process);
+  }
+  return processes;
+}
+
+// The kernel closes files after it has taken the address space away at an exit, and before it maps
+// the new program at an exec. /proc/PID/stat would wait for the end of that exec.
+CloseCause closeCauseOf(int thread) {
+  const auto text = startOfProcFile(thread, "statm");
+  std::istringstream fields(text ? *text : "");
+  uint64_t pages = 0, resident = 0, shared = 0, code = 0;
+  if (!(fields >> pages >> resident >> shared >> code) || code != 0) return CloseCause::kCall;
+  return pages == 0 ? CloseCause::kExit : CloseCause::kExec;
 }
 
 std::string whyNoThreadProgress() {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace trainfs::client {
 
@@ -26,6 +27,15 @@ ThreadProgress progressOf(int thread);
 bool waitsForFuseReply(int thread);
 // The bits of its effective capabilities. Nothing for a thread outside the client's PID namespace.
 std::optional<uint64_t> capabilitiesOf(int thread);
+
+// The ID of its process, or 0.
+int processOf(int thread);
+// The processes in the client's PID namespace.
+std::vector<int> listProcesses();
+
+// Why a thread closes a descriptor. Only after kCall does a program see the result.
+enum class CloseCause : uint8_t { kCall, kExec, kExit };
+CloseCause closeCauseOf(int thread);
 
 // Follows one thread that a reply has woken. Applying the reply takes little CPU time, so the
 // thread has done so once it sleeps again or has run for longer than that.

@@ -15,6 +15,7 @@
 #include "auth/keyring.h"
 #include "client/disk_cache/disk_cache.h"
 #include "client/memory_cache/usable_memory.h"
+#include "client/unmount.h"
 #include "library/base/process.h"
 #include "trainfs/base/host_name.h"
 
@@ -212,7 +213,7 @@ void Session::end(std::chrono::milliseconds timeout) {
   std::call_once(ended_, [&] {
     unsharer_.stop();
     client_.files().restores().stop();
-    if (isConnected_) client_.finish(timeout);
+    if (isConnected_) endSessions(client_, timeout);
     client_.alarms().stop();
     if (auto* cache = client_.diskCache()) cache->stop();
     client_.mds().stop();

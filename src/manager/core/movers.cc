@@ -8,6 +8,7 @@
 #include "base/usable_cpus.h"
 #include "client/client.h"
 #include "client/memory_cache/usable_memory.h"
+#include "client/unmount.h"
 #include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/server_process.h"
@@ -38,7 +39,7 @@ class Movers::Session {
                  .threads = std::min(usableCpus() / 2, 16U)}) {
     client_.start(cache_);
   }
-  ~Session() { client_.finish(kSessionEndWait); }
+  ~Session() { endSessions(client_, kSessionEndWait); }
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 

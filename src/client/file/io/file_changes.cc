@@ -93,6 +93,8 @@ void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identi
           else  // growth is not counted, so a higher count is another client's
             inode->unreported.mtime = {};
           if (op.mask & (kSetSize | kGrowSize)) inode->unsynced.noteResized();
+          if ((op.mask & kSetSize) && op.sizeBytes == 0 && !io_.inodes.lossLedger().isEmpty())
+            io_.inodes.lossLedger().noteEmptied(inode->id);
         }
         if (op.mask & (kSetAtime | kSetAtimeNow)) {
           const MutexLock lock(inode->mutex);

@@ -137,7 +137,7 @@ void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
                       (void)syncPass;
                       if (!status) {
                         const MutexLock lock(inode->mutex);
-                        inode->losses.add();
+                        inode->losses.addForHandles();
                       }
                       releaseIfClosed(inode, pass);
                     });

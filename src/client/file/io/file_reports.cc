@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/dirops/async_dirops.h"
 #include "client/file/only_once.h"
 #include "striping/layout.h"
 #include "trainfs/base/logging.h"
@@ -12,6 +13,7 @@ namespace {
 
 // How long other files and other clients wait for the OSTs of a file that has to be reported.
 constexpr std::chrono::milliseconds kFlushTimeout{500};
+constexpr size_t kReportsAtOnce = 1024;
 
 // A request of the MDS to be notified of writes or growth, as it was when the call was sent.
 class Subscription {
@@ -165,7 +167,12 @@ void FileReports::reportForRoom(const InodePtr& inode, Answer<Done> answer) {
   });
   auto left = std::make_shared<std::atomic<size_t>>(others.size() + 1);
   auto next = [=, this, answer = std::move(answer)](Status) {
-    if (--*left == 0) reportWithUse(inode, true, answer);
+    if (--*left != 0) return;
+    auto report = [=, this] { reportWithUse(inode, true, answer); };
+    // A queued unlink frees its space only when the MDS has it.
+    AsyncDirops* dirops = io_.mds.asyncDirops();
+    if (dirops == nullptr) return report();
+    dirops->queue().afterMdt(inode->id.birthMdt(), std::move(report));
   };
   for (auto& other : others) {
     auto once = onlyOnce([next] { next(Done{}); });
@@ -201,6 +208,25 @@ void FileReports::reportForRecall(const InodePtr& inode, std::function<void()> d
   reportUrgently(inode, [done = std::move(done)](Status) { done(); });
 }
 
+// One part after another, so that the mutations of callers get their turn in between.
+void FileReports::reportAll(std::vector<InodePtr> files, Reason reason,
+                            std::function<void()> done) {
+  if (files.empty()) return done();
+  const auto first = files.end() - static_cast<ptrdiff_t>(std::min(files.size(), kReportsAtOnce));
+  const std::vector<InodePtr> some(first, files.end());
+  files.erase(first, files.end());
+  const Waiter waiter =
+      makeWaiter([this, reason, rest = std::move(files), done = std::move(done)]() mutable {
+        reportAll(std::move(rest), reason, std::move(done));
+      });
+  for (const InodePtr& inode : some) {
+    if (reason == Reason::kRecall)
+      reportForRecall(inode, [waiter] {});
+    else
+      reportUrgently(inode, [waiter](Status) {});
+  }
+}
+
 void FileReports::exclusivelyReported(InodePtr inode, std::function<void(Status, Pass)> next) {
   exclusively(inode, [=, this](Pass pass) {
     report(inode, [next, pass](Status status) { next(status, pass); });
@@ -217,7 +243,7 @@ void FileReports::loseUnreported(uint16_t mdt) {
     dropRoom(*inode);
     auto& unreported = inode->unreported;
     if (!unreported.any()) continue;
-    inode->losses.add();
+    inode->losses.addForHandles();  // the MDS recovers the size from the OSTs
     unreported = {.changes = unreported.changes, .reported = unreported.changes};
     inode->recordUnreported();
     ++lost;

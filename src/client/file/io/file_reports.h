@@ -27,6 +27,9 @@ class FileReports {
   void reportInPassing(const InodePtr& inode);
   // Runs `done` after an urgent report, or without it if buffered writes are stuck.
   void reportForRecall(const InodePtr& inode, std::function<void()> done);
+  // Reports any number of files: as reportForRecall(), or as reportUrgently().
+  enum class Reason : uint8_t { kRecall, kUnmount };
+  void reportAll(std::vector<InodePtr> files, Reason reason, std::function<void()> done);
   // Runs `next` after a report, with exclusive access to the inode until it drops the pass.
   void exclusivelyReported(InodePtr inode, std::function<void(Status, Pass)> next);
   // Unless the report is urgent, the caller holds a pass of Inode::syncs until the answer.

@@ -10,6 +10,7 @@ namespace trainfs::client {
 namespace {
 
 Status takeLosses(Inode& inode, const Losses::Mark& mark) {
+  if (!mark) return Done{};
   const MutexLock lock(inode.mutex);
   return inode.losses.take(mark);
 }

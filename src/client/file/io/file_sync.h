@@ -11,7 +11,7 @@ class FileSync {
       : io_(io), reports_(reports), layouts_(layouts) {}
 
   // Data, size and directory entry are on stable storage at the answer. If an earlier write was
-  // lost, it fails once for each mark.
+  // lost, it fails once for each mark. With a null mark, the caller checks that.
   void sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer);
   // For the close of a descriptor: other clients see what was written. It fails as sync() does.
   void flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer);

@@ -20,7 +20,7 @@ class MdsCallback final : public rpc::ClientCallback::Server {
     // Shared with this coroutine, so that a callback that is dropped does not end the recall.
     auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<Inodes>>>(kj::mv(paf.fulfiller));
     auto begun = to_.leases.beginRecall();
-    to_.events.recalled(recalls, [&inbox = to_.inbox, fulfiller](Inodes forgotten) {
+    to_.events.recalled(to_.mdt, recalls, [&inbox = to_.inbox, fulfiller](Inodes forgotten) {
       inbox.post([fulfiller, forgotten = std::move(forgotten)]() mutable {
         (*fulfiller)->fulfill(std::move(forgotten));
       });

@@ -26,7 +26,7 @@ struct Fixture {
   void tell() {
     alone = false;
     coherence.settle();
-    turns.tell([this] { told = true; });
+    turns.tell(0, [this] { told = true; });
   }
   // A turn that is asked for: null until it has come.
   struct Taken {
@@ -106,7 +106,7 @@ TEST_CASE("a turn that was begun alone is the MDS's to know before others come",
   SECTION("twice, if the first time was in vain") {
     f.tell();
     bool again = false;
-    f.turns.tell([&] { again = true; });
+    f.turns.tell(0, [&] { again = true; });
     REQUIRE(f.script.answer("lock"));
     CHECK(f.told);
     CHECK(again);

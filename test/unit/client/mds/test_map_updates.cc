@@ -87,7 +87,7 @@ class RecordedEvents final : public MdsEvents {
  public:
   void sessionOpened(SessionId, uint32_t, bool, std::vector<InodeId>) override { ++opened; }
   void mapChanged(ClusterMap map) override { maps.push_back(std::move(map)); }
-  void recalled(const std::vector<Recall>&, Forgotten done) override { done({}); }
+  void recalled(uint16_t /*mdt*/, const std::vector<Recall>&, Forgotten done) override { done({}); }
   void trusted(uint16_t, BootClock::time_point) override {}
   void lapsed(uint16_t) override {
     if (++lapses == 1) throw std::runtime_error("the first attempt fails");

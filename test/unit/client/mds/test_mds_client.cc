@@ -29,7 +29,7 @@ class Events final : public MdsEvents {
   void mapChanged(ClusterMap map) override {
     world_.change([&] { maps.push_back(map.version); });
   }
-  void recalled(const std::vector<Recall>& asked, Forgotten done) override {
+  void recalled(uint16_t /*mdt*/, const std::vector<Recall>& asked, Forgotten done) override {
     world_.change([&] { recalls = asked; });
     std::thread([done] { done({InodeId{77}}); }).detach();  // from any thread
   }

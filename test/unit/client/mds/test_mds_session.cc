@@ -20,7 +20,7 @@ class Deaf final : public MdsEvents {
     ++maps;
     if (failsMaps) kj::throwFatalException(KJ_EXCEPTION(FAILED, "cannot take the map"));
   }
-  void recalled(const std::vector<Recall>&, Forgotten done) override { done({}); }
+  void recalled(uint16_t /*mdt*/, const std::vector<Recall>&, Forgotten done) override { done({}); }
   void trusted(uint16_t, BootClock::time_point) override {}
   void lapsed(uint16_t) override {}
   void tellWrites(InodeId) override {}

@@ -12,7 +12,9 @@ using namespace trainfs::client;
 struct NotedEvents final : MdsEvents {
   void sessionOpened(SessionId, uint32_t, bool, std::vector<InodeId>) override {}
   void mapChanged(ClusterMap map) override { mapVersions.push_back(map.version); }
-  void recalled(const std::vector<Recall>&, Forgotten done) override { recall = std::move(done); }
+  void recalled(uint16_t /*mdt*/, const std::vector<Recall>&, Forgotten done) override {
+    recall = std::move(done);
+  }
   void trusted(uint16_t, BootClock::time_point until) override { trustedUntil = until; }
   void lapsed(uint16_t) override { ++lapses; }
   void tellWrites(InodeId) override {}

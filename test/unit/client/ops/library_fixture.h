@@ -22,6 +22,7 @@
 #include "client/ops/data_ops.h"
 #include "client/ops/namespace_ops.h"
 #include "client/ops/open_file.h"
+#include "client/unmount.h"
 #include "lib/cpp/temp_dir.h"
 
 namespace trainfs::client::test {
@@ -143,7 +144,7 @@ class Program {
   }
   ~Program() {
     cache.release();
-    CHECK(client.finish(kTimeout));
+    CHECK(endSessions(client, kTimeout));
   }
   Program(const Program&) = delete;
   Program& operator=(const Program&) = delete;

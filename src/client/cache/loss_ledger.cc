@@ -1,0 +1,398 @@
+#include "client/cache/loss_ledger.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <climits>
+#include <tuple>
+
+#include "base/escape.h"
+#include "client/base/boot_clock.h"
+
+namespace trainfs::client {
+namespace {
+
+using LocationSource = Location::Source;
+
+int64_t secondsSinceBoot() {
+  return BootClock::now().time_since_epoch() / std::chrono::seconds(1);
+}
+
+std::string describeOwnLoss(const std::string& path, uint8_t parts) {
+  return escapeText(path) + ((parts & LossLedger::kData) != 0 ? " (data)" : " (attributes)");
+}
+
+std::string describeLostEntry(const std::string& directory, const std::string& name, InodeId made) {
+  return escapeText((directory == "/" ? "" : directory) + "/" + name) +
+         (made == kNoInode ? " (removal)" : " (creation)");
+}
+
+}  // namespace
+
+bool Location::mayBeBelow(InodeId directory) const {
+  return source == Source::kUnknown || std::ranges::count(ancestors, directory) != 0;
+}
+
+bool LossLedger::Site::isWitness(int process) const {
+  return witnesses && std::ranges::binary_search(*witnesses, process);
+}
+
+// A script's commands are younger than the loss, but their process group is not.
+bool LossLedger::Site::isDueTo(CallingProcess caller) const {
+  if (!isReported) return true;
+  if (std::chrono::seconds(secondsSinceBoot() - seconds) > kWitnessTime) return false;
+  if (isWitness(caller.id)) return !toldProcesses.contains(caller.id);
+  return isWitness(caller.group) && !toldGroups.contains(caller.group);
+}
+
+LossLedger::Site* LossLedger::find(InodeId id) {
+  const auto found = sites_.find(id);
+  return found == sites_.end() ? nullptr : &found->second;
+}
+
+LossLedger::Entry* LossLedger::find(EntryName entry) {
+  Site* site = find(entry.directory);
+  if (site == nullptr) return nullptr;
+  const auto found = site->entries.find(entry.name);
+  return found == site->entries.end() ? nullptr : &found->second;
+}
+
+// ---- adding ----
+
+LossLedger::Site& LossLedger::renew(InodeId id, Part part) {
+  const auto [at, isNew] = sites_.try_emplace(id);
+  if (isNew) ++size_;
+  Site& site = at->second;
+  if (site.isReported) site.logged = Logged::kNot;
+  site.parts |= part;
+  site.seconds = secondsSinceBoot();
+  site.location = {};
+  site.refusedAt = kNoInode;
+  site.isReported = false;
+  site.toldProcesses.clear();
+  site.toldGroups.clear();
+  record(id, site);
+  return site;
+}
+
+void LossLedger::add(InodeId inode, Part part) {
+  MutexLock lock(mutex_);
+  makeRoom();
+  renew(inode, part);
+  ++count_;
+  lock.unlock();
+  listener_();
+}
+
+void LossLedger::addEntry(EntryName entry, InodeId made, const Witnesses& witnesses) {
+  MutexLock lock(mutex_);
+  makeRoom();
+  Site& site = renew(entry.directory, kEntries);
+  site.witnesses = witnesses;
+  const auto [at, isNew] = site.entries.try_emplace(std::string(entry.name));
+  if (isNew) ++size_;
+  origins_.erase(at->second.made);
+  at->second = {.made = made, .number = ++count_, .record = std::move(at->second.record)};
+  if (made != kNoInode) origins_[made] = {entry.directory, at->first};
+  record(entry, at->second);
+  lock.unlock();
+  listener_();
+}
+
+// It frees a quarter at once, because it sorts all sites.
+void LossLedger::makeRoom() {
+  if (size_ + 2 <= kLossesMax) return;
+  std::vector<std::tuple<bool, int64_t, InodeId>> order;
+  for (const auto& [id, site] : sites_)
+    if (id != kAnywhere) order.emplace_back(!site.isReported, site.seconds, id);
+  std::ranges::sort(order);
+  for (const auto& [isUnreported, seconds, id] : order) {
+    if (size_ <= kLossesMax / 4 * 3) return;
+    if (isUnreported) renew(kAnywhere, kData);
+    erase(id);
+  }
+}
+
+// ---- refusing calls ----
+
+bool LossLedger::tell(InodeId id, CallingProcess caller) {
+  Site* site = find(id);
+  if (site == nullptr || !site->isDueTo(caller)) return false;
+  if (site->isWitness(caller.id)) site->toldProcesses.insert(caller.id);
+  if (site->isWitness(caller.group)) site->toldGroups.insert(caller.group);
+  site->isReported = true;
+  record(id, *site);
+  return true;
+}
+
+bool LossLedger::refusesChangeIn(InodeId directory, CallingProcess caller) {
+  const MutexLock lock(mutex_);
+  const Site* site = find(directory);
+  return site != nullptr && (site->parts & kEntries) != 0 && tell(directory, caller);
+}
+
+bool LossLedger::refusesSyncOf(InodeId inode, CallingProcess caller) {
+  const MutexLock lock(mutex_);
+  return tell(inode, caller) || tell(kAnywhere, caller);
+}
+
+bool LossLedger::refusesSyncOf(EntryName entry, CallingProcess caller) {
+  const MutexLock lock(mutex_);
+  Entry* lost = find(entry);
+  if (lost == nullptr) return false;
+  const bool isFirst = !std::exchange(lost->isSyncRefused, true);
+  record(entry, *lost);
+  return tell(entry.directory, caller) || isFirst;
+}
+
+bool LossLedger::refusesMoveOf(EntryName entry) {
+  const MutexLock lock(mutex_);
+  Entry* lost = find(entry);
+  if (lost == nullptr || std::exchange(lost->isRenameRefused, true)) return false;
+  record(entry, *lost);
+  return true;
+}
+
+bool LossLedger::guards(InodeId id, const Site& site, InodeId moved) {
+  if (!site.isIncomplete() || site.refusedAt == id || site.refusedAt == moved) return false;
+  if (id == moved) return true;
+  if (site.location.source == LocationSource::kUnknown) return site.refusedAt == kNoInode;
+  const auto& ancestors = site.location.ancestors;
+  return std::ranges::find(ancestors, moved) < std::ranges::find(ancestors, site.refusedAt);
+}
+
+bool LossLedger::refusesMoveOf(InodeId inode, bool isDirectory, CallingProcess caller) {
+  const MutexLock lock(mutex_);
+  bool refuses = false;
+  auto [at, end] =
+      isDirectory ? std::pair(sites_.begin(), sites_.end()) : sites_.equal_range(inode);
+  for (; at != end; ++at) {
+    auto& [id, site] = *at;
+    if (!guards(id, site, inode)) continue;
+    refuses = true;
+    site.refusedAt = inode;
+    record(id, site);
+    // The caller may have nothing to do with a loss whose place is unknown.
+    if (id == inode || site.location.source != LocationSource::kUnknown) tell(id, caller);
+  }
+  return refuses;
+}
+
+// The report of that entry covers all that was in the inode.
+bool LossLedger::isInLostEntry(InodeId id) const {
+  return origins_.contains(id) && sites_.at(id).location.source == LocationSource::kGone;
+}
+
+std::vector<std::string> LossLedger::takeUnreported() {
+  const MutexLock lock(mutex_);
+  std::vector<std::string> lines;
+  for (auto& [id, site] : sites_) {
+    if (site.isReported || isInLostEntry(id)) continue;
+    const std::string path = pathOf(id);
+    if (site.hasOwnLoss()) lines.push_back(describeOwnLoss(path, site.parts));
+    for (const auto& [name, entry] : site.entries)
+      lines.push_back(describeLostEntry(path, name, entry.made));
+    tell(id, {});
+  }
+  return lines;
+}
+
+bool LossLedger::hasEntriesIn(InodeId directory) const {
+  const MutexLock lock(mutex_);
+  const auto [first, end] = directory == kNoInode ? std::pair(sites_.begin(), sites_.end())
+                                                  : sites_.equal_range(directory);
+  return std::any_of(first, end, [](const auto& each) { return !each.second.entries.empty(); });
+}
+
+void LossLedger::noteReported(InodeId inode) {
+  const MutexLock lock(mutex_);
+  tell(inode, {});
+}
+
+// ---- replacing ----
+
+// Returns the inode that the lost change has made.
+InodeId LossLedger::eraseEntry(Site& site, Entries::iterator entry) {
+  const InodeId made = entry->second.made;
+  origins_.erase(made);
+  site.entries.erase(entry);
+  --size_;
+  return made;
+}
+
+// With the inodes below it that the MDS never had.
+void LossLedger::erase(InodeId top) {
+  for (std::vector<InodeId> left{top}; !left.empty();) {
+    const InodeId id = left.back();
+    left.pop_back();
+    Site* site = find(id);
+    if (site == nullptr || (id != top && site->location.source != LocationSource::kGone)) continue;
+    while (!site->entries.empty()) left.push_back(eraseEntry(*site, site->entries.begin()));
+    sites_.erase(id);
+    --size_;
+  }
+}
+
+// A directory that is made again still lacks what was in the lost one.
+void LossLedger::adopt(InodeId lost, InodeId made, const Site& parent) {
+  auto node = sites_.extract(lost);
+  node.key() = made;
+  Site& site = sites_.insert(std::move(node)).position->second;
+  site.parts = kEntries;
+  site.location = {};
+  site.isReported = parent.isReported;
+  site.toldProcesses = parent.toldProcesses;
+  site.toldGroups = parent.toldGroups;
+  record(made, site);
+  for (auto& [name, entry] : site.entries) {
+    if (entry.made != kNoInode) origins_[entry.made] = {made, name};
+    record({made, name}, entry);
+  }
+}
+
+void LossLedger::noteEntryChanged(EntryName entry, InodeId directory, uint64_t before) {
+  const MutexLock lock(mutex_);
+  if (const Entry* lost = find(entry); lost == nullptr || lost->number > before) return;
+  Site& site = sites_.at(entry.directory);
+  const InodeId made = eraseEntry(site, site.entries.find(entry.name));
+  const Site* below = find(made);
+  if (below == nullptr) return;
+  const bool exists = below->location.source == LocationSource::kMds;
+  if (directory != kNoInode && !exists && !below->entries.empty() && !sites_.contains(directory))
+    adopt(made, directory, site);
+  else if (below->location.source == LocationSource::kGone)
+    erase(made);
+}
+
+// If its creation was in doubt, the MDS has it after all.
+void LossLedger::noteEmptied(InodeId file) {
+  const MutexLock lock(mutex_);
+  if (const auto origin = origins_.find(file); origin != origins_.end()) {
+    Site& site = sites_.at(origin->second.first);
+    eraseEntry(site, site.entries.find(origin->second.second));
+  }
+  if (const Site* site = find(file); site != nullptr && site->parts == kData) erase(file);
+}
+
+void LossLedger::noteRemoved(InodeId inode) {
+  const MutexLock lock(mutex_);
+  erase(inode);
+}
+
+// ---- locations ----
+
+std::vector<InodeId> LossLedger::unlocated(size_t most, std::optional<LocationSource> only) const {
+  const MutexLock lock(mutex_);
+  std::vector<InodeId> ids;
+  for (const auto& [id, site] : sites_) {
+    const LocationSource source = site.location.source;
+    const bool isWanted = only ? source == *only : source < LocationSource::kMds;
+    if (id != kAnywhere && isWanted && ids.size() < most) ids.push_back(id);
+  }
+  return ids;
+}
+
+std::vector<InodeId> LossLedger::guarding(InodeId directory, size_t most) const {
+  const MutexLock lock(mutex_);
+  std::vector<InodeId> ids;
+  for (const bool isBelow : {true, false})
+    for (const auto& [id, site] : sites_)
+      if (ids.size() < most && id != kAnywhere && site.isIncomplete() && site.refusedAt != id &&
+          site.location.source != LocationSource::kGone && guards(id, site, directory) == isBelow)
+        ids.push_back(id);
+  return ids;
+}
+
+void LossLedger::setLocation(InodeId inode, Location location) {
+  const MutexLock lock(mutex_);
+  Site* site = find(inode);
+  if (site == nullptr || location.source < site->location.source) return;
+  if (location.source == LocationSource::kGone && site->entries.empty()) return erase(inode);
+  site->location = std::move(location);
+}
+
+// It does not begin with a slash if the path is unknown.
+std::string LossLedger::pathOf(InodeId id) const {
+  if (id == kAnywhere) return "<further files>";
+  std::string below;
+  for (;;) {
+    const std::string& path = sites_.at(id).location.path;
+    if (!path.empty()) return path == "/" && !below.empty() ? below : path + below;
+    const auto origin = origins_.find(id);
+    if (origin == origins_.end() || below.size() > PATH_MAX)
+      return fmt::format("<inode {:#x}>{}", id.value, below);
+    below.insert(0, "/" + origin->second.second);
+    id = origin->second.first;
+  }
+}
+
+std::vector<std::string> LossLedger::takeUnlogged() {
+  const MutexLock lock(mutex_);
+  std::vector<std::string> lines;
+  for (auto& [id, site] : sites_) {
+    const std::string path = pathOf(id);
+    const Logged now = path.starts_with('/') ? Logged::kByPath : Logged::kByNumber;
+    const auto isNews = [now](Logged& logged) {
+      return std::exchange(logged, std::max(logged, now)) < now;
+    };
+    if (site.hasOwnLoss() && isNews(site.logged))
+      lines.push_back(describeOwnLoss(path, site.parts));
+    for (auto& [name, entry] : site.entries)
+      if (isNews(entry.logged)) lines.push_back(describeLostEntry(path, name, entry.made));
+  }
+  return lines;
+}
+
+// ---- restarts ----
+
+void LossLedger::record(InodeId id, Site& site) {
+  if (records_ == nullptr) return;
+  records_->raiseVersion(LostChangeRecord::kFirstVersion);
+  site.record = {records_,
+                 {.inode = id,
+                  .other = site.refusedAt,
+                  .seconds = site.seconds,
+                  .parts = site.parts,
+                  .isReported = site.isReported}};
+}
+
+void LossLedger::record(EntryName name, Entry& entry) {
+  LostChangeRecord value{.inode = name.directory,
+                         .other = entry.made,
+                         .parts = kEntries,
+                         .isReported = entry.isSyncRefused,
+                         .isRenameRefused = entry.isRenameRefused};
+  value.nameBytes = static_cast<uint8_t>(name.name.copy(value.name.data(), kNameBytesMax));
+  entry.record = {records_, value};
+}
+
+// A crash can leave two records of one loss. It then counts as unreported.
+void LossLedger::inherit(const Witnesses& witnesses) {
+  const MutexLock lock(mutex_);
+  for (auto& found : records_->take<LostChangeRecord>()) {
+    const auto [at, isNew] = sites_.try_emplace(found->inode);
+    if (isNew) ++size_;
+    Site& site = at->second;
+    site.parts |= found->parts;
+    if ((site.parts & kEntries) != 0) site.witnesses = witnesses;
+    if (found->nameBytes == 0) {
+      site.seconds = std::max(site.seconds, found->seconds);
+      site.isReported = !site.record && found->isReported;
+      site.refusedAt = site.record ? kNoInode : found->other;
+      if (site.isReported) site.logged = Logged::kByPath;
+      record(found->inode, site);
+      continue;
+    }
+    const std::string name(found->name.data(), found->nameBytes);
+    const auto [entry, isOnly] = site.entries.try_emplace(name);
+    if (isOnly) ++size_;
+    origins_.erase(entry->second.made);
+    entry->second = {.made = found->other,
+                     .isSyncRefused = isOnly && found->isReported,
+                     .isRenameRefused = isOnly && found->isRenameRefused};
+    if (found->other != kNoInode) origins_[found->other] = {found->inode, name};
+    record({found->inode, name}, entry->second);
+  }
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,157 @@
+// The changes that this mount has acknowledged and then lost, and which calls have yet to fail for
+// them (docs/design/lost-changes.md). It sends no request. Thread-safe; its lock comes last.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/cache/entry_names.h"
+#include "client/records/lost_change_record.h"
+#include "trainfs/base/mutex.h"
+
+namespace trainfs::client {
+
+// The caller of an operation. 0: unknown.
+struct CallingProcess {
+  int id = 0, group = 0;
+};
+
+// Where an inode is.
+struct Location {
+  enum class Source : uint8_t {
+    kUnknown,   // it may be anywhere
+    kLastSeen,  // its MDT has not replied
+    kMds,
+    kGone,
+  };
+  Source source = Source::kUnknown;
+  std::vector<InodeId> ancestors = {};  // of all its names, the nearest first
+  std::string path = {};                // from the root of the mount; only with kMds
+
+  bool mayBeBelow(InodeId directory) const;
+};
+
+class LossLedger {
+ public:
+  // Inodes and entries together. Beyond it the oldest losses count as one whose place is unknown.
+  static constexpr size_t kLossesMax = 65'536;
+  // After one process has got a directory's error, the others get it for this long.
+  static constexpr std::chrono::hours kWitnessTime{24};
+
+  // The values are part of LostChangeRecord.
+  enum Part : uint8_t { kData = 1, kAttributes = 2, kEntries = 4 };
+  // The processes that ran when a loss was noticed, in ascending order. May be null.
+  using Witnesses = std::shared_ptr<const std::vector<int>>;
+
+  explicit LossLedger(RecordFile* records) : records_(records) {}
+  // Both come before any other call. `listener` runs after each loss, maybe under an inode's mutex.
+  void onLoss(std::function<void()> listener) { listener_ = std::move(listener); }
+  void inherit(const Witnesses& witnesses);
+
+  bool isEmpty() const { return size_ == 0; }
+  // Counts all losses of this process.
+  uint64_t count() const { return count_; }
+
+  void add(InodeId inode, Part part);
+  // `made` is kNoInode for a removal.
+  void addEntry(EntryName entry, InodeId made, const Witnesses& witnesses);
+
+  // ---- True: the call has to fail, and its caller now counts as told. ----
+
+  // A change in the directory, or an fsync of the inode.
+  bool refusesChangeIn(InodeId directory, CallingProcess caller);
+  bool refusesSyncOf(InodeId inode, CallingProcess caller);
+  bool refusesSyncOf(EntryName entry, CallingProcess caller);
+  // A rename or a hard link.
+  bool refusesMoveOf(EntryName entry);
+  bool refusesMoveOf(InodeId inode, bool isDirectory, CallingProcess caller);
+  // An unmount: describes the losses for which no call has failed.
+  std::vector<std::string> takeUnreported();
+
+  // kNoInode stands for any directory.
+  bool hasEntriesIn(InodeId directory) const;
+  // A handle's fsync or close has failed for the inode.
+  void noteReported(InodeId inode);
+
+  // ---- Later changes that replace lost ones. `before` is count() when the change began. ----
+
+  // `directory`: the one that the change has made under this name, if any.
+  void noteEntryChanged(EntryName entry, InodeId directory, uint64_t before);
+  void noteEmptied(InodeId file);
+  void noteRemoved(InodeId inode);
+
+  // ---- where the losses are ----
+
+  // The inodes whose location is not from the MDS, or with `only` has that source.
+  std::vector<InodeId> unlocated(size_t most, std::optional<Location::Source> only = {}) const;
+  // Those that can still fail a rename, beginning with the ones below `directory`.
+  std::vector<InodeId> guarding(InodeId directory, size_t most) const;
+  void setLocation(InodeId inode, Location location);
+  // Describes each loss once, and once more if its path was unknown then.
+  std::vector<std::string> takeUnlogged();
+
+ private:
+  enum class Logged : uint8_t { kNot, kByNumber, kByPath };
+  struct Entry {
+    InodeId made;
+    uint64_t number = 0;
+    bool isSyncRefused = false, isRenameRefused = false;
+    Logged logged = Logged::kNot;
+    Recorded<LostChangeRecord> record = {};
+  };
+  using Entries = std::map<std::string, Entry, std::less<>>;
+  // An inode with losses of its own or of its entries.
+  struct Site {
+    uint8_t parts = 0;
+    Entries entries;
+    int64_t seconds = 0;  // of the last loss
+    Location location;
+    InodeId refusedAt;  // neither this inode nor those above it fail another rename
+    bool isReported = false;
+    Witnesses witnesses;
+    std::set<int> toldProcesses, toldGroups;  // only witnesses
+    Logged logged = Logged::kNot;
+    Recorded<LostChangeRecord> record;
+
+    bool hasOwnLoss() const { return (parts & (kData | kAttributes)) != 0; }
+    bool isIncomplete() const { return hasOwnLoss() || !entries.empty(); }
+    bool isWitness(int process) const;
+    bool isDueTo(CallingProcess caller) const;
+  };
+  // The site of the losses beyond the limit.
+  static constexpr InodeId kAnywhere{UINT64_MAX};
+
+  static bool guards(InodeId id, const Site& site, InodeId moved);
+  Site* find(InodeId id) REQUIRES(mutex_);
+  Entry* find(EntryName entry) REQUIRES(mutex_);
+  Site& renew(InodeId id, Part part) REQUIRES(mutex_);
+  void makeRoom() REQUIRES(mutex_);
+  bool tell(InodeId id, CallingProcess caller) REQUIRES(mutex_);
+  void adopt(InodeId lost, InodeId made, const Site& parent) REQUIRES(mutex_);
+  InodeId eraseEntry(Site& site, Entries::iterator entry) REQUIRES(mutex_);
+  void erase(InodeId top) REQUIRES(mutex_);
+  bool isInLostEntry(InodeId id) const REQUIRES(mutex_);
+  std::string pathOf(InodeId id) const REQUIRES(mutex_);
+  void record(InodeId id, Site& site);
+  void record(EntryName name, Entry& entry);
+
+  RecordFile* const records_;
+  std::function<void()> listener_ = [] {};
+  std::atomic<size_t> size_{0};
+  std::atomic<uint64_t> count_{0};
+  mutable Mutex mutex_;
+  std::map<InodeId, Site> sites_ GUARDED_BY(mutex_);
+  // The entry of each inode that a lost change has made.
+  std::map<InodeId, std::pair<InodeId, std::string>> origins_ GUARDED_BY(mutex_);
+};
+
+}  // namespace trainfs::client

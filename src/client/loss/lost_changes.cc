@@ -1,0 +1,91 @@
+#include "client/loss/lost_changes.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+
+namespace trainfs::client {
+
+LostChanges::LostChanges(MdsClient& mds, Inodes& inodes, Alarms& alarms, Statistics& statistics)
+    : ledger_(inodes.lossLedger()), alarms_(alarms), locator_(mds, inodes, alarms) {
+  ledger_.onLoss([this, &statistics] {
+    ++statistics.lostChanges;
+    locateSoon();
+  });
+}
+
+LossLedger::Witnesses LostChanges::witnesses() const {
+  if (!listProcesses_) return nullptr;
+  auto processes = listProcesses_();
+  std::ranges::sort(processes);
+  return std::make_shared<const std::vector<int>>(std::move(processes));
+}
+
+void LostChanges::addBatch(const std::vector<BatchedChange>& changes) {
+  const auto running = witnesses();
+  for (const auto& change : changes) {
+    if (change.changesEntry()) {
+      const InodeId made = change.makesInode() ? change.inode : kNoInode;
+      ledger_.addEntry({change.directory, change.name}, made, running);
+    } else if (change.isMutation()) {
+      ledger_.add(change.inode, LossLedger::kAttributes);
+    }
+  }
+}
+
+void LostChanges::locateAll(std::vector<InodeId> inodes, std::function<void()> next) {
+  if (inodes.empty()) return next();
+  const size_t left = inodes.size() - std::min(inodes.size(), kLocatedAtOnce);
+  const std::vector some(inodes.begin() + static_cast<ptrdiff_t>(left), inodes.end());
+  inodes.resize(left);
+  const Waiter waiter = makeWaiter([this, rest = std::move(inodes), next = std::move(next)] {
+    alarms_.after({}, [this, rest, next] { locateAll(rest, next); });
+  });
+  for (const InodeId inode : some)
+    locator_.locate(inode, [this, inode, waiter](Location location) {
+      ledger_.setLocation(inode, std::move(location));
+    });
+}
+
+void LostChanges::locate(InodeId directory, std::function<void()> next) {
+  auto inodes = ledger_.unlocated(LossLedger::kLossesMax, Location::Source::kUnknown);
+  for (const InodeId inode : ledger_.guarding(directory, kLocatedAtOnce))
+    if (std::ranges::count(inodes, inode) == 0) inodes.push_back(inode);
+  locateAll(std::move(inodes), std::move(next));
+}
+
+// An eviction causes many losses within moments.
+void LostChanges::locateSoon() {
+  constexpr std::chrono::milliseconds kGatherTime{20};
+  if (isLocating_.exchange(true)) return;
+  alarms_.after(kGatherTime, [this] {
+    const uint64_t count = ledger_.count();
+    locateAll(ledger_.unlocated(LossLedger::kLossesMax), [this, count] {
+      log();
+      isLocating_ = false;
+      if (ledger_.count() != count) locateSoon();
+    });
+  });
+}
+
+void LostChanges::tick() {
+  if (!ledger_.isEmpty() && !ledger_.unlocated(1).empty()) locateSoon();
+}
+
+void LostChanges::log() {
+  auto lines = ledger_.takeUnlogged();
+  for (const auto& line : lines) spdlog::error("lost change: {}", line);
+  if (lines.empty()) return;
+  lines.resize(std::min(lines.size(), kExamplesMax));
+  const MutexLock lock(mutex_);
+  summary_ = {ledger_.count(), std::move(lines)};
+}
+
+LostChanges::Summary LostChanges::summary() const {
+  const MutexLock lock(mutex_);
+  return summary_;
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,1 @@
+client_core_sources += files('inode_locator.cc', 'lost_changes.cc')

@@ -1,0 +1,86 @@
+#include "client/ops/order/loss_checks.h"
+
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <utility>
+#include <variant>
+
+namespace trainfs::client::ops {
+namespace {
+
+// After a lost unlink or create, the name leads to an older inode, or to one of another client.
+bool mayHaveLostName(Inodes& inodes, Inode& inode) {
+  if (inodes.lossLedger().isEmpty() || inode.id == inodes.root()) return false;
+  const MutexLock lock(inode.mutex);
+  const bool hasOneName = S_ISDIR(inode.attributes.mode) || inode.attributes.links == 1;
+  return inodes.lossLedger().hasEntriesIn(hasOneName ? inode.parent : kNoInode);
+}
+
+Status takeSyncErrors(CallContext& call, Inode& inode, const Losses::Mark& mark,
+                      const std::vector<InodeName>& names) {
+  if (call.hasGivenUp()) return Errno(EINTR);
+  LossLedger& ledger = call.client().inodes().lossLedger();
+  bool isLost = !ledger.isEmpty() && ledger.refusesSyncOf(inode.id, call.process());
+  for (const InodeName& name : names)
+    isLost |= ledger.refusesSyncOf({name.parent, name.name}, call.process());
+  const MutexLock lock(inode.mutex);
+  const Status status = inode.losses.take(mark);
+  return status && isLost ? Errno(EIO) : status;
+}
+
+void noteRepairs(LossLedger& ledger, const Operation& operation, const Outcome& outcome,
+                 uint64_t before) {
+  const auto* create = std::get_if<CreateOp>(&operation);
+  const bool makesDirectory = create != nullptr && S_ISDIR(create->mode) && outcome.node;
+  const InodeId made = makesDirectory ? outcome.node->attributes.inode : kNoInode;
+  std::visit(
+      [&](const auto& op) {
+        if constexpr (requires { op.parent; })
+          ledger.noteEntryChanged({op.parent, op.name}, made, before);
+        if constexpr (requires { op.newParent; })
+          ledger.noteEntryChanged({op.newParent, op.newName}, kNoInode, before);
+      },
+      operation);
+  // The reply to a rename does not say whether the replaced inode has other links.
+  const bool isLinked = outcome.node && outcome.node->attributes.links != 0;
+  if (!std::holds_alternative<RenameOp>(operation) && !isLinked)
+    ledger.noteRemoved(outcome.removed);
+}
+
+}  // namespace
+
+Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories) {
+  LossLedger& ledger = call.client().inodes().lossLedger();
+  if (ledger.isEmpty() || directories.empty()) return Done{};
+  if (call.hasGivenUp()) return Errno(EINTR);
+  Status status = Done{};
+  for (const InodeId directory : directories)
+    if (ledger.refusesChangeIn(directory, call.process())) status = Errno(EIO);
+  return status;
+}
+
+void checkSync(const CallPtr& call, const InodePtr& inode, Losses::Mark mark, Status synced,
+               Answer<Done> answer) {
+  auto finish = [call, inode, synced, mark = std::move(mark),
+                 answer = std::move(answer)](const Result<NamesPage>& page) {
+    // The caller cannot have changed a name that its key may not see.
+    const int error = page.errnoOrZero();
+    if (error != 0 && error != EACCES && !isGone(error)) return answer(page.error());
+    const Status whole =
+        takeSyncErrors(*call, *inode, mark, page ? page->names : std::vector<InodeName>());
+    answer(synced ? whole : synced);
+  };
+  Client& client = call->client();
+  if (!mayHaveLostName(client.inodes(), *inode)) return finish(NamesPage{});
+  client.mds().names(inode->id, client.inodes().root(), {}, std::move(finish));
+}
+
+std::function<void(const Outcome&)> watchRepairs(LossLedger& ledger, const Operation& op) {
+  if (ledger.isEmpty()) return nullptr;
+  return [&ledger, op, before = ledger.count()](const Outcome& outcome) {
+    noteRepairs(ledger, op, outcome, before);
+  };
+}
+
+}  // namespace trainfs::client::ops

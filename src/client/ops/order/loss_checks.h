@@ -1,0 +1,22 @@
+// Fails the calls that would build on a lost change (docs/design/lost-changes.md). A caller that
+// has given up uses no error up. Renames are in rename_order.h. Any thread.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "client/ops/call_context.h"
+
+namespace trainfs::client::ops {
+
+// For a change in these directories.
+Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories);
+// The end of an fsync, after the inode's queued changes. `synced` is its result so far.
+void checkSync(const CallPtr& call, const InodePtr& inode, Losses::Mark mark, Status synced,
+               Answer<Done> answer);
+
+// Returns what to call with the outcome of the mutation, so that the losses that it replaces fail
+// no rename. Null if there are no losses.
+std::function<void(const Outcome&)> watchRepairs(LossLedger& ledger, const Operation& op);
+
+}  // namespace trainfs::client::ops
