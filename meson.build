@@ -103,7 +103,7 @@ subdir('tools')
 subdir('man')
 subdir('systemd')
 # What tools/minicluster runs.
-cluster_programs = [trainfs_mds, trainfs_oss, trainfs_client, mkfs_trainfs, mount_trainfs, tfs, trainfs_manager]
+cluster_programs = [trainfs_mds, trainfs_oss, trainfs_client, mkfs_trainfs, mount_trainfs, umount_trainfs, tfs, trainfs_manager]
 alias_target('cluster_programs', cluster_programs)
 # What is installed, without the tests.
 alias_target('programs', cluster_programs, libtrainfs, trainfs_gateway, trainfs_bucket_agent)

@@ -31,3 +31,7 @@ mount_trainfs = executable('mount.trainfs', 'mount/client_process.cc', 'mount/re
   install: true, install_dir: get_option('mount_helper_dir'))
 # A mount has the type fuse.trainfs: for `mount -o remount`, mount(8) looks for a helper of that.
 install_symlink('mount.fuse.trainfs', pointing_to: 'mount.trainfs', install_dir: get_option('mount_helper_dir'))
+umount_trainfs = executable('umount.fuse.trainfs', 'mount/umount_trainfs.cc',
+  dependencies: [build_commit, mounting, dependency('threads')], override_options: unoptimized,
+  cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
+  install: true, install_dir: get_option('mount_helper_dir'))

@@ -137,7 +137,7 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, MountDes
   });
   dropUnleasedNames();
   chooseLookupCache();
-  settleDevice(record.device);
+  if (isConnected()) settleDevice(record.device);
 }
 
 // libfuse writes all replies through the journal. ReceiveLoop reads the requests itself.

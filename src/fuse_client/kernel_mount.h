@@ -35,6 +35,7 @@ class KernelMount {
   std::string prepareAbort();
   int abortFile() const { return *abortFile_; }  // see abort_watch.h; it may be -1
   int device() const;
+  bool isConnected() const { return ownMount_.isConnected(); }  // not after stop()
   ReceiveLoop& loop() { return *loop_; }
   const std::string& mountPoint() const { return mountPoint_; }
   // Takes it out of the tree, also when it is busy. The kernel may have pages to write first: if

@@ -17,7 +17,7 @@ pooled_new = get_option('b_sanitize') != 'none' ? [] : declare_dependency(link_a
   link_whole: static_library('pooled_new', 'pooled_new.cc', include_directories: includes))
 
 trainfs_client = executable('trainfs-client',
-  'kernel_mount.cc', 'main.cc', 'mount_handover.cc', 'mount_takeover.cc', 'serving_process.cc',
+  'kernel_mount.cc', 'main.cc', 'mount_end.cc', 'mount_handover.cc', 'mount_takeover.cc', 'serving_process.cc',
   'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'kernel/invalidator.cc', 'kernel/listing_lease.cc',
   'kernel/receive_loop.cc',
   'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'move/move_work.cc',
@@ -28,6 +28,6 @@ trainfs_client = executable('trainfs-client',
   'handlers/fuse_ioctl.cc', 'handlers/fuse_locks.cc', 'handlers/fuse_lookup.cc', 'handlers/fuse_meta.cc',
   'handlers/fuse_mount.cc', 'handlers/fuse_move.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc',
   'handlers/fuse_space.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
-  'handlers/fuse_totals.cc', 'handlers/fuse_tree.cc', 'handlers/mount_attributes.cc',
+  'handlers/fuse_totals.cc', 'handlers/fuse_tree.cc', 'handlers/mount_attributes.cc', 'handlers/unmount_requests.cc',
   dependencies: [build_commit, pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

@@ -15,6 +15,7 @@
 #include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/mount_attributes.h"
 #include "fuse_client/metrics.h"
+#include "fuse_client/mount_end.h"
 #include "fuse_client/mount_handover.h"
 #include "fuse_client/mount_takeover.h"
 #include "fuse_client/restart/restart_reply.h"
@@ -28,7 +29,7 @@ namespace {
 
 using Topic = TextRecord::Topic;
 
-// Unmounting waits at most for all of these, whatever servers are down.
+// Without unsent changes, unmounting waits at most for all of these, whatever servers are down.
 constexpr std::chrono::seconds kDetachTimeout{5};   // for the kernel to write back its pages
 constexpr std::chrono::seconds kUsersTimeout{5};    // for the users of the mount
 constexpr std::chrono::seconds kFinishTimeout{30};  // for the MDS, once nothing is mounted
@@ -272,7 +273,7 @@ void ServingProcess::inherit(MountDescriptors descriptors, bool isWary) {
   kernel_ = std::make_unique<KernelMount>(*fuse_, options_, std::move(descriptors),
                                           [this] { noteEnded(); });
   takeOverMount(*fuse_, *kernel_, isWary, [this] {
-    if (auto wrong = openDiskCache(); !wrong.empty())
+    if (auto wrong = kernel_->isConnected() ? openDiskCache() : ""; !wrong.empty())
       spdlog::error("going on without the disk cache: {}", wrong);
     supervisor_.channel.send(ChannelMessage::Type::kServing);
   });
@@ -310,48 +311,66 @@ void ServingProcess::restartIfAsked() {
   restart.request->ioctlDone(std::as_bytes(std::span(&reply, 1)));
 }
 
-// SIGHUP reopens the log file, and SIGUSR2 turns debugging on and off.
+// SIGHUP reopens the log file, and SIGUSR2 turns debugging on and off. Returns 0 without a signal.
+int ServingProcess::takeSignal() {
+  signalfd_siginfo got{};
+  if (read(*signals_, &got, sizeof got) != sizeof got) return 0;
+  if (got.ssi_signo == SIGUSR2) control_->toggleDebug();
+  if (got.ssi_signo == SIGHUP && !options_.logFile.empty())
+    if (auto wrong = logTo(options_.logFile); !wrong.empty()) spdlog::error("{}", wrong);
+  return static_cast<int>(got.ssi_signo);
+}
+
 void ServingProcess::waitForEnd() {
   for (;;) {
     // A predecessor keeps the port until its last thread has ended.
     try {
-      if (!metrics_ && !options_.metricsListen.empty()) startMetrics();
+      if (!metrics_ && !options_.metricsListen.empty() && kernel_->isConnected()) startMetrics();
     } catch (const std::exception& error) {
       spdlog::debug("{}", error.what());
     }
     const bool lacksMetrics = !metrics_ && !options_.metricsListen.empty();
     waitFor({*signals_, *ended_, *restartAsked_}, lacksMetrics ? kMetricsRetry : kNoTimeout);
     if (waitFor({*ended_}, {})) return;
-    signalfd_siginfo got{};
-    if (read(*signals_, &got, sizeof got) != sizeof got) {
-      restartIfAsked();
-    } else if (got.ssi_signo == SIGUSR2) {
-      control_->toggleDebug();
-    } else if (got.ssi_signo != SIGHUP) {
-      return;
-    } else if (auto wrong = options_.logFile.empty() ? "" : logTo(options_.logFile);
-               !wrong.empty()) {
-      spdlog::error("{}", wrong);
-    }
+    const int number = takeSignal();
+    if (number == SIGTERM || number == SIGINT) return;
+    if (number == 0) restartIfAsked();
   }
 }
 
-void ServingProcess::serve() {
-  waitForEnd();
-  supervisor_.channel.send(ChannelMessage::Type::kEnding);
+void ServingProcess::leaveKernel() {
   fuse_->throttle().suspend(true);
   fuse_->moveJobs().stop();  // first, so that tfs closes its files and does not delay the unmount
   if (!waitFor({*ended_}, {})) {
+    // A container's grace period may be over before the users of the mount have left.
+    suspendQueueing(fuse_->client());
+    sendUnsent(fuse_->client(), [] {});
     kernel_->detach(kDetachTimeout);
     if (!waitFor({*ended_}, kUsersTimeout))
       spdlog::warn("{} is still in use; the processes that use it will get ENOTCONN",
                    options_.mountPoint);
   }
+  // The supervisor's descriptor would keep a connection alive that cannot be aborted.
+  if (kernel_->abortFile() < 0 && kernel_->isConnected())
+    supervisor_.channel.send(ChannelMessage::Type::kEnding);
   kernel_->stop();
+}
+
+void ServingProcess::serve() {
+  waitForEnd();
+  bool isForced = fuse_->unmountRequests().isForced();
+  leaveKernel();
   metrics_.reset();
   Client& client = fuse_->client();
   if (auto* cache = client.diskCache()) cache->stop();  // the next mount may be waiting for it
-  const bool finished = endSessions(client, kFinishTimeout);
+  bool finished = sendLastChanges(*fuse_, [&](std::chrono::milliseconds timeout) {
+    isForced = isForced || (waitFor({*signals_}, timeout) && takeSignal() == SIGUSR1);
+    return isForced;
+  });
+  finished &= !logUnreportedLosses(client);  // Their paths need the sessions.
+  supervisor_.channel.send(ChannelMessage::Type::kEnding);
+  finished &= endSessions(client, isForced ? kEndTimeout : kFinishTimeout);
+  finished &= !logUnreportedLosses(client);
   spdlog::info("{} unmounted", options_.mountPoint);
   std::fflush(nullptr);
   // Requests of callers that are gone may still wait for servers, but nobody needs their replies.

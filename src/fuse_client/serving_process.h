@@ -43,7 +43,9 @@ class ServingProcess {
   void noteEnded() const;
   void askForRestart(RequestPtr request, std::chrono::milliseconds timeout);
   void restartIfAsked();
+  int takeSignal();
   void waitForEnd();
+  void leaveKernel();
 
   MountOptions options_;
   SupervisorLink supervisor_;

@@ -171,7 +171,7 @@ stop_cluster() {
   if [ $status != 0 ] && [ $status != 77 ]; then
     for log in "$cluster"/log/*.log; do echo "--- ${log##*/}"; tail -n 15 "$log" || true; done
   fi
-  minicluster down || status=1
+  minicluster down || [ $? = 3 ] || status=1 # 3: changes were lost, which many faults cause.
   [ $status != 0 ] || metadata_is_sound || status=1
   for undo in "${after_stop[@]}"; do $undo || true; done
   release_memory "$cluster" $status

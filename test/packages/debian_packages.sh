@@ -42,7 +42,7 @@ inside trainfs-client --version
 ! inside test -e /usr/sbin/trainfs-oss -o -e /usr/bin/python3 || fail "a client got servers or Python"
 apt_install "$packages"/*.deb "$packages"/debug/*.deb
 has_no_compiler
-for program in bin/tfs sbin/{mkfs.trainfs,mount.trainfs,trainfs-{client,gateway,manager,mds,oss}}; do
+for program in bin/tfs sbin/{mkfs.trainfs,mount.trainfs,umount.fuse.trainfs,trainfs-{client,gateway,manager,mds,oss}}; do
   kind=$(file -b "/proc/$container_init/root/usr/$program")
   [[ $kind == *", stripped"* && $kind =~ BuildID\[sha1\]=(..)([0-9a-f]+) ]] || fail "$program: $kind"
   inside test -s "/usr/lib/debug/.build-id/${BASH_REMATCH[1]}/${BASH_REMATCH[2]}.debug"

@@ -5,7 +5,7 @@
 . "$ROOT/tools/dev/package/host_symbols.sh"
 
 programs=("$build"/src/{mds/trainfs-mds,oss/trainfs-oss,manager/trainfs-manager,gateway/trainfs-gateway,fuse_client/trainfs-client}
-  "$build/src/bucket_agent/trainfs-bucket-agent" "$build"/tools/{mkfs.trainfs,mount.trainfs,tfs/tfs})
+  "$build/src/bucket_agent/trainfs-bucket-agent" "$build"/tools/{mkfs.trainfs,mount.trainfs,umount.fuse.trainfs,tfs/tfs})
 built_from=$(cut -d'"' -f2 "$build/src/commit.cc")
 for program in "${programs[@]}"; do
   said=$("$program" --version)

@@ -30,6 +30,7 @@ For kill, stop, start and pid, `mds` and `ost` name all nodes of that kind.
 
 `stop` and `down` exit with status 1 if a node had to be killed or crashed during shutdown. `down` also does so if
 a node exited unexpectedly since it was started. A client that exits after an unmount does not count.
+`stop`, `remount` and `down` exit with status 3 if a client has lost changes, and list them.
 """
 EPILOG = f"""\
 Examples:

@@ -25,6 +25,10 @@ class Failure(Exception):
     """What went wrong, in words for the user."""
 
 
+class LostChanges(Failure):
+    """The command has done its work, but the servers lack changes of a client."""
+
+
 def say(text: object) -> None:
     print(text, flush=True)
 
@@ -119,10 +123,10 @@ def marked_processes(directory: str) -> list[int]:
     return [pid for pid in found if start_time(pid) is not None]
 
 
-def end_processes(pids: Iterable[int], sig: int) -> list[int]:
+def end_processes(pids: Iterable[int], sig: int, meanwhile: Callable[[], None] = lambda: None) -> list[int]:
     """Sends the signal to all, and waits. Returns those that did not exit in time and had to be killed.
 
-    The children of a supervisor end with it, and this waits for them too.
+    The children of a supervisor end with it, and this waits for them too. `meanwhile` runs during the wait.
     """
     families = {
         pid: {each: start_time(each) for each in (pid, *(child for child, _ in children_of_supervisor(pid)))}
@@ -136,11 +140,15 @@ def end_processes(pids: Iterable[int], sig: int) -> list[int]:
             if any(born is not None and start_time(each) == born for each, born in family.items())
         ]
 
+    def have_ended() -> bool:
+        meanwhile()
+        return not remaining()
+
     def end(targets: list[int], number: int, what: str) -> None:
         for pid in targets:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)
-        wait_until(lambda: not remaining(), STOP_SECONDS, f"{what} {', '.join(map(str, targets))} to exit")
+        wait_until(have_ended, STOP_SECONDS, f"{what} {', '.join(map(str, targets))} to exit")
 
     with contextlib.suppress(Failure):
         end(remaining(), sig, "process")
@@ -164,12 +172,13 @@ def serves(path: str) -> bool:
 
 
 def unmount(path: str, lazy: bool) -> None:
+    """Bypasses the unmount helper, so the caller has to wait for the client's exit."""
     deadline = time.monotonic() + BUSY_SECONDS
     while mounts_at(path):
-        command = ["umount", *(["-l"] if lazy else []), path]
+        command = ["umount", "-ic", *(["-l"] if lazy else []), path]
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=STOP_SECONDS, check=False)
-        except subprocess.TimeoutExpired:  # umount first queries the file system, whose servers may be down
+        except subprocess.TimeoutExpired:  # the kernel writes back mapped pages, whose servers may be down
             raise Failure(f"umount {path}: timed out after {STOP_SECONDS} seconds") from None
         if done.returncode and time.monotonic() > deadline:
             raise Failure(done.stderr.strip() or f"umount {path} failed")

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <iterator>
 #include <memory>
 #include <optional>
 
@@ -128,13 +129,30 @@ class BatchQueue::Call final : public MdsCall {
 bool BatchQueue::isFull(uint16_t mdt) {
   const std::lock_guard lock(mutex_);
   const Lane& lane = lanes_[mdt];
-  return stopped_ || lane.added - lane.settled >= kChangesMax;
+  return stopped_ || isSuspended() || lane.added - lane.settled >= kChangesMax;
 }
 
 bool BatchQueue::isEmpty() {
   const std::lock_guard lock(mutex_);
   return std::ranges::all_of(
       lanes_, [](const auto& each) { return each.second.settled == each.second.added; });
+}
+
+bool BatchQueue::hasMutations() {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(
+      lanes_, [](const auto& each) { return each.second.settled < each.second.lastMutation; });
+}
+
+std::vector<BatchedChange> BatchQueue::mutations() {
+  const std::lock_guard lock(mutex_);
+  std::vector<BatchedChange> changes;
+  for (const auto& [mdt, lane] : lanes_) {
+    std::ranges::copy_if(lane.inFlight, std::back_inserter(changes), &BatchedChange::isMutation);
+    for (const Waiting& waiting : lane.waiting)
+      if (waiting.change.isMutation()) changes.push_back(waiting.change);
+  }
+  return changes;
 }
 
 std::vector<InodeId> BatchQueue::changedDirectories() {
@@ -158,6 +176,7 @@ void BatchQueue::add(BatchedChange change, Pace pace, Answer<Outcome> answer) {
 void BatchQueue::append(Lane& lane, Waiting waiting) {
   const BatchedChange& change = waiting.change;
   const uint64_t number = ++lane.added;
+  if (change.isMutation()) lane.lastMutation = number;
   if (change.inode != kNoInode) lane.inodes[change.inode.value] = number;
   if (change.isMutation()) lane.inodes[change.directory.value] = number;
   if (change.isMutation()) lane.directories[change.directory.value] = number;
@@ -323,6 +342,7 @@ BatchQueue::Batch BatchQueue::takeBatch(Lane& lane, size_t count) {
     batch.records.push_back(std::move(next.record));
     lane.waiting.pop_front();
   }
+  lane.inFlight = batch.changes;
   return batch;
 }
 
@@ -334,7 +354,8 @@ void BatchQueue::sendNext(uint16_t mdt, bool Lane::* trigger) {
     lane.*trigger = false;
     if (lane.sending || lane.waiting.empty()) return;
     size_t count = std::min(lane.waiting.size(), lane.batchMax);
-    if (lane.lost > lane.settled) count = std::min<size_t>(count, lane.lost - lane.settled);
+    // Lost changes fail together, so that the ledger has them before a call of the next session.
+    if (lane.lost > lane.settled) count = lane.lost - lane.settled;
     batch = takeBatch(lane, count);
   }
   inbox_.put(std::make_unique<Call>(*this, mdt, std::move(batch)));
@@ -368,6 +389,7 @@ void BatchQueue::putBack(uint16_t mdt, Batch batch) {
         {std::move(batch.changes[i]), std::move(batch.answers[i]), std::move(batch.records[i])});
   }
   lane.batchMax = batch.changes.size() / 2;
+  lane.inFlight = {};
   lane.sending = false;
   schedule(mdt, lane);
 }
@@ -395,6 +417,7 @@ std::vector<BatchQueue::Next> BatchQueue::advance(uint16_t mdt, const Batch& bat
   const std::lock_guard lock(mutex_);
   Lane& lane = lanes_[mdt];
   lane.settled += batch.changes.size();
+  lane.inFlight = {};
   ++settled_;
   auto erase = [&](Numbers& numbers, uint64_t key) {
     const auto found = numbers.find(key);

@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
@@ -61,6 +62,13 @@ class BatchQueue {
 
   bool isFull(uint16_t mdt);
   bool isEmpty();
+  // The queue counts as full until each suspend() has had its resume().
+  void suspend() { ++suspensions_; }
+  void resume() { --suspensions_; }
+  bool isSuspended() const { return suspensions_ != 0; }
+  // The changes that applications have made and the MDS has not acknowledged.
+  bool hasMutations();
+  std::vector<BatchedChange> mutations();
   // Those with queued changes, except the ones that a queued change removes.
   std::vector<InodeId> changedDirectories();
   // `answer` may be empty. It gets a node only for a report.
@@ -114,6 +122,8 @@ class BatchQueue {
   // Changes are numbered from 1, in the order in which they are added.
   struct Lane {
     std::deque<Waiting> waiting;
+    std::span<const BatchedChange> inFlight;  // its Batch owns them
+    uint64_t lastMutation = 0;
     SessionId session;
     uint64_t added = 0, settled = 0, lost = 0, wanted = 0;  // each up to that number
     Numbers inodes, entries, directories;                   // their last unsettled change
@@ -144,6 +154,7 @@ class BatchQueue {
   const Later later_;
   RecordFile* const records_;
   std::atomic<uint64_t> settled_{0};  // batches
+  std::atomic<uint32_t> suspensions_{0};
   std::mutex mutex_;
   std::map<uint16_t, Lane> lanes_;
   std::array<uint64_t, kSettledSlots> settledAt_{};  // `settled_` after a directory's last change

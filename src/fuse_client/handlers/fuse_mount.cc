@@ -1,5 +1,6 @@
 #include "fuse_client/handlers/fuse_mount.h"
 
+#include <linux/fs.h>
 #include <malloc.h>
 
 #include <algorithm>
@@ -7,8 +8,10 @@
 #include "base/server_list.h"
 #include "client/activity/activity_meter.h"
 #include "client/memory_cache/usable_memory.h"
+#include "client/unmount.h"
 #include "fuse_client/handlers/fuse_handle.h"
 #include "fuse_client/kernel/thread_progress.h"
+#include "fuse_client/mount/remount.h"
 #include "process/host_counters.h"
 
 namespace trainfs::client {
@@ -99,6 +102,10 @@ FuseMount::~FuseMount() {
 
 void FuseMount::follow(const MountOptions& options) {
   readOnly_ = options.readOnly;
+  // With -o sync, the kernel itself adds O_DSYNC to each write.
+  const bool syncs = (mountFlags(options) & (MS_SYNCHRONOUS | MS_DIRSYNC)) != 0;
+  if (syncsDirectories_.exchange(syncs) != syncs)
+    syncs ? suspendQueueing(client_) : resumeQueueing(client_);
   client_.activity().callers().setVariables(options.jobVariables);
   client_.accessTimes().setPolicy(accessTimePolicyOf(options));
   const uint64_t memoryBytes = usableMemoryBytes();

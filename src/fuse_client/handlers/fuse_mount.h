@@ -12,6 +12,7 @@
 #include "client/move/unsharer.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/handlers/interrupt_watch.h"
+#include "fuse_client/handlers/unmount_requests.h"
 #include "fuse_client/kernel/directory_offers.h"
 #include "fuse_client/kernel/handle_table.h"
 #include "fuse_client/kernel/inherited_sizes.h"
@@ -80,8 +81,10 @@ class FuseMount {
   MoveJobs& moveJobs() { return moveJobs_; }
   Relay& relay() { return relay_; }
   Throttle& throttle() { return throttle_; }
+  UnmountRequests& unmountRequests() { return unmountRequests_; }
   Locking locking() const { return locking_; }
   bool isReadOnly() const { return readOnly_; }
+  bool syncsDirectories() const { return syncsDirectories_; }  // -o sync or -o dirsync
   std::atomic<dev_t>& device() { return device_; }  // st_dev of its files; 0: not known yet
   MountControl& control() { return control_; }
   const Restart& restart() const { return restart_; }
@@ -114,8 +117,9 @@ class FuseMount {
   Unsharer unsharer_{client_};
   Relay relay_;
   Throttle throttle_;
+  UnmountRequests unmountRequests_{client_};
   const Locking locking_;
-  std::atomic<bool> readOnly_{false};
+  std::atomic<bool> readOnly_{false}, syncsDirectories_{false};
   std::atomic<dev_t> device_{0};
   MountControl& control_;
   const Restart restart_;

@@ -118,6 +118,7 @@ void forgetMulti(fuse_req_t req, size_t count, fuse_forget_data* forgets) {
 void statfs(fuse_req_t req, fuse_ino_t node) {
   auto request = Request::begin(req);
   if (fuse_req_is_uring(req)) request->mount().kernelFeatures().cameByUring = true;
+  if (request->mount().unmountRequests().takesStatfs(request)) return;
   ops::statfs(request, inodeOf(req, node), request->replyWith(&Request::statfs));
 }
 

@@ -3,9 +3,11 @@
 
 #include "client/ops/attribute_ops.h"
 #include "client/ops/key_access.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
 #include "fuse_client/handlers/mount_attributes.h"
+#include "mounting/unmount_attributes.h"
 #include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::client {
@@ -25,6 +27,8 @@ void getxattr(fuse_req_t req, fuse_ino_t id, const char* name, size_t size) {
     const auto request = Request::begin(req);
     return request->xattr(mayBeReleased(request->client(), inodeOf(req, id)) ? "1" : "0", size);
   }
+  if (std::string_view(name).starts_with(mounting::kUnmountAttributes))
+    return mountOf(req).unmountRequests().answer(Request::begin(req), inodeOf(req, id), name, size);
   if (std::string_view(name).starts_with(kMountAttributes))
     return mountAttribute(Request::begin(req), name, size);
   if (auto valid = ops::checkXattrName(name); !valid) {

@@ -119,7 +119,9 @@ std::string features(FuseMount& mount) {
           "small writes are buffered while no other client uses the file",
           "write() returns once the OSTs have the data (see -o writeback)");
   const auto* dirops = client.mds().asyncDirops();
-  if (dirops != nullptr && dirops->writesBehind())
+  if (mount.syncsDirectories())
+    line(text, "async_dirops", "no", "the mount has -o sync or -o dirsync");
+  else if (dirops != nullptr && dirops->writesBehind())
     line(text, "async_dirops", "yes", "where no other client works, because of write-behind");
   else if (dirops != nullptr && dirops->isOn() && client.key().hasPermissionsChecked())
     line(text, "async_dirops", "no", "the MDS checks each change that this key makes");

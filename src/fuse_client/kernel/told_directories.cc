@@ -11,6 +11,10 @@ size_t hashOf(ToldDirectories::Name name) {
   return std::hash<std::string_view>{}(name.name) ^ name.parent.value * 0x9e3779b97f4a7c15;
 }
 
+ToldName copyOf(ToldDirectories::Name name) {
+  return {name.parent, std::string(name.name)};
+}
+
 }  // namespace
 
 void ToldDirectories::tell(Name name, InodeId inode) {
@@ -25,7 +29,7 @@ void ToldDirectories::tell(Name name, InodeId inode) {
   std::lock_guard lock(mutex_);
   if (told.name != hash) {
     displaced_.erase(hash);
-    if (inode != kNoInode) put({hash, inode});
+    if (inode != kNoInode) put({hash, inode, false, copyOf(name)});
     return;
   }
   if (told.inode != inode && told.inode != kNoInode) told.changed = true;
@@ -42,8 +46,8 @@ void ToldDirectories::renamed(Name from, Name to, bool exchange) {
   std::lock_guard lock(mutex_);
   const bool oldDisplaced = displaced_.contains(old), newDisplaced = displaced_.contains(now);
   auto moved = take(old), there = take(now);
-  if (moved.inode != kNoInode) put({now, moved.inode, moved.changed});
-  if (exchange && there.inode != kNoInode) put({old, there.inode, there.changed});
+  if (moved.inode != kNoInode) put({now, moved.inode, moved.changed, copyOf(to)});
+  if (exchange && there.inode != kNoInode) put({old, there.inode, there.changed, copyOf(from)});
   if (oldDisplaced) displace(now);
   if (exchange && newDisplaced) displace(old);
 }
@@ -69,6 +73,15 @@ std::optional<InodeId> ToldDirectories::meant(Name name) {
   if (told.name != hash) return kNoInode;
   if (std::exchange(told.changed, false)) return std::nullopt;
   return told.inode;
+}
+
+std::map<InodeId, ToldName> ToldDirectories::names() {
+  std::map<InodeId, ToldName> names;
+  const auto lock = mutex_.share();
+  for (const Told& told : told_)
+    if (told.inode != kNoInode && told.entry.name != "." && told.entry.name != "..")
+      names[told.inode] = told.entry;
+  return names;
 }
 
 void ToldDirectories::put(const Told& told) {

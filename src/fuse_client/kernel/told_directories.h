@@ -5,12 +5,14 @@
 #pragma once
 
 #include <array>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <string_view>
 #include <unordered_set>
 
 #include "client/base/striped_mutex.h"
+#include "client/cache/entry_names.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
@@ -40,12 +42,15 @@ class ToldDirectories {
   // caller's lookup was told something new, and this one may still mean the old one; so he is to
   // look it up again (ESTALE).
   std::optional<InodeId> meant(Name name);
+  // For messages that need a path while the MDS is down.
+  std::map<InodeId, ToldName> names();
 
  private:
   struct Told {
     size_t name = 0;  // its hash
     InodeId inode;
     bool changed = false;
+    ToldName entry = {};
   };
   // These need mutex_.
   void put(const Told& told);

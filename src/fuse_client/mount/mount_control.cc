@@ -20,7 +20,9 @@ std::string MountControl::change(const std::string& list) {
   std::lock_guard lock(mutex_);
   MountOptions wanted = options_;
   wanted.readOnly = false;  // the list says all
-  wanted.kernelOptions.clear();
+  // As in the kernel, no remount ends dirsync.
+  std::erase_if(wanted.kernelOptions, [](const auto& option) { return option != "dirsync"; });
+  wanted.kernelOptions.resize(wanted.kernelOptions.empty() ? 0 : 1);
   wanted.jobVariables.clear();  // a list leaves out job_var=none
   if (auto wrong = parseOptionList(list, false, wanted); !wrong.empty()) return wrong;
   if (auto wrong = checkRemount(options_, wanted); !wrong.empty()) return wrong;

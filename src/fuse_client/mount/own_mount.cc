@@ -32,11 +32,14 @@ dev_t deviceNumberOf(const Descriptor& place) {
 OwnMount::OwnMount(std::string path, int fuseDevice)
     : path_(std::move(path)), fuseDevice_(fuseDevice), device_(deviceNumberOf(pinMountAt(path_))) {}
 
+bool OwnMount::isConnected() const {
+  pollfd connection{.fd = fuseDevice_, .events = 0, .revents = 0};
+  return ::poll(&connection, 1, 0) <= 0;
+}
+
 void OwnMount::detach() const {
   const auto place = pinMountAt(path_);
-  // Once the connection has ended, the kernel may have given the device number to another mount.
-  pollfd connection{.fd = fuseDevice_, .events = 0, .revents = 0};
-  if (::poll(&connection, 1, 0) > 0) return;
+  if (!isConnected()) return;
   if (device_ == 0 || deviceNumberOf(place) != device_)
     spdlog::warn("not unmounting {}: it no longer leads to this client's mount", path_);
   else if (umount2(fmt::format("/proc/self/fd/{}", *place).c_str(), MNT_DETACH) != 0)

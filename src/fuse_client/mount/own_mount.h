@@ -18,6 +18,8 @@ class OwnMount {
   OwnMount(std::string path, int fuseDevice, dev_t device)
       : path_(std::move(path)), fuseDevice_(fuseDevice), device_(device) {}
 
+  // Once the connection has ended, the kernel may have given the device number to another mount.
+  bool isConnected() const;
   // Unmounts lazily if the path still leads to this mount, and otherwise does nothing. Can block
   // while the kernel writes back dirty pages.
   void detach() const;

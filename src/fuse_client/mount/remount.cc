@@ -37,7 +37,7 @@ constexpr Flag kFlags[] = {
 std::string forTheMount(unsigned long flags) {
   std::string words;
   for (auto& flag : kFlags)
-    if (flags & flag.bit & (MS_RDONLY | MS_NOATIME | MS_NODIRATIME))
+    if (flags & flag.bit & (MS_RDONLY | MS_NOATIME | MS_NODIRATIME | MS_SYNCHRONOUS | MS_DIRSYNC))
       words += std::string(",") + flag.on;
   return words;
 }

@@ -26,7 +26,7 @@ struct ChannelMessage {
     kPrepare = 'P',  // start a successor
     kCancel = 'C',   // end it again
     kLeaving = 'L',  // the sender exits now, and the successor shall take over
-    kEnding = 'E',   // the mount ends
+    kEnding = 'E',   // the mount ends, and needs no successor
     // From a successor, and passed on to the client that has asked for it:
     kStandingBy = 'S',
     kFailed = 'F',  // the text says why

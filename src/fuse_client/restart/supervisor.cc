@@ -109,7 +109,6 @@ void Supervisor::run() {
     if (successor_) listenToSuccessor();
     if (client_ && hasClientEnded()) replaceClient();
     if (client_) continue;
-    if (!isConnected()) _exit(1);
     if (failures_ >= kFailuresMax || (failures_ != 0 && isStopping_)) {
       spdlog::error("no client can take over {}; unmount it and mount it again",
                     options_.mountPoint);
@@ -231,7 +230,8 @@ bool Supervisor::hasClientEnded() {
 
 void Supervisor::replaceClient() {
   listenToClient();  // for its last words
-  if (!isConnected()) {
+  // Until kEnding, the records may have unsent changes, even if the mount is gone.
+  if (!mount_.device || (!isConnected() && crashes_ >= kFailuresMax)) {
     abortMount();
     int status = client_->status.value_or(SIGKILL);
     if (!client_->status) waitpid(client_->pid, &status, 0);
@@ -273,11 +273,10 @@ void Supervisor::abortMount() {
 Descriptor blockClientSignals(bool withChildren) {
   sigset_t signals;
   sigemptyset(&signals);
-  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR2}) sigaddset(&signals, number);
+  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}) sigaddset(&signals, number);
   if (withChildren) sigaddset(&signals, SIGCHLD);
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
-  signal(SIGUSR1, [](int) {});  // one digit from SIGUSR2, and would be the end of the mount
   return Descriptor(signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 

@@ -35,7 +35,7 @@ mounts_at() { on "$1" grep -c " $2 fuse.trainfs " /proc/self/mounts; }
 for host in mds oss node; do add_host $host; done
 boot_host mds oss node
 for host in mds oss node; do
-  run $host 'ln -sf "$PWD"/prefix/sbin/mount.trainfs /sbin/; cp -r prefix/. /usr/local; cp units/* /etc/systemd/system
+  run $host 'ln -sf "$PWD"/prefix/sbin/{mount,umount.fuse}.trainfs /sbin/; cp -r prefix/. /usr/local; cp units/* /etc/systemd/system
     systemctl enable remote-fs.target
     mkdir -p /etc/trainfs /srv/target /mnt/{trainfs,nfs_style}'
 done

@@ -7,7 +7,7 @@ install_into() { # PREFIX
   mkdir -p "$1"/{bin,sbin,share/trainfs}
   # No symbolic links: their targets may be hidden in a container.
   for file in src/{mds/trainfs-mds,oss/trainfs-oss,manager/trainfs-manager,fuse_client/trainfs-client} \
-    tools/{mkfs,mount}.trainfs; do
+    tools/{mkfs,mount,umount.fuse}.trainfs; do
     link_or_copy "$build/$file" "$1/sbin"
   done
   link_or_copy "$build/tools/tfs/tfs" "$1/bin"

@@ -21,7 +21,7 @@ stage() {
   helpers=$(build_option mount_helper_dir)
   [[ $helpers == /* ]] || helpers=$PREFIX/$helpers
   meson install -C "$BUILD" --no-rebuild --quiet --destdir "$installed"
-  [ "$helpers" = "$PREFIX/sbin" ] || mv "$installed$helpers"/mount.* "$installed$PREFIX/sbin/"
+  [ "$helpers" = "$PREFIX/sbin" ] || mv "$installed$helpers"/{,u}mount.* "$installed$PREFIX/sbin/"
   mv "$installed$PREFIX" "$STAGE"
   mv "$installed/etc" "$STAGE/"
   ! is_in_debian_system || remove_host_rpath

@@ -16,6 +16,15 @@ PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 CANNOT_RUN_STATUS = 127
 
 
+def kill_adopted_mounts() -> None:
+    """A client with unsent changes would wait for ever for the servers of a test that has ended."""
+    with contextlib.suppress(OSError), open(f"/proc/self/task/{os.getpid()}/children") as children:
+        for child in children.read().split():
+            with open(f"/proc/{child}/comm", "rb") as name:
+                if name.read() == b"trainfs-super\n":
+                    os.kill(int(child), signal.SIGKILL)
+
+
 def main(report: int, command: list[str]) -> None:
     prctl = ctypes.CDLL(None).prctl
     if prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) or prctl(PR_SET_PDEATHSIG, int(signal.SIGHUP), 0, 0, 0):
@@ -34,6 +43,7 @@ def main(report: int, command: list[str]) -> None:
         while (ended := os.wait())[0] != child:
             pass
         status = os.waitstatus_to_exitcode(ended[1])
+    kill_adopted_mounts()
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     with contextlib.suppress(BrokenPipeError):
         os.write(report, f"{'' if signalled else status} {used.ru_utime + used.ru_stime}".encode())

@@ -1,0 +1,20 @@
+// What a client process does once its mount is gone (docs/design/unmount.md). Main thread.
+#pragma once
+
+#include <chrono>
+#include <functional>
+
+#include "fuse_client/handlers/fuse_mount.h"
+
+namespace trainfs::client {
+
+// Waits for at most that long. True: the client has to give up.
+using WaitForForce = std::function<bool(std::chrono::milliseconds)>;
+
+// Returns when the servers have all changes, or when it is forced to. False: it has dropped some,
+// and logged them.
+bool sendLastChanges(FuseMount& mount, const WaitForForce& waitForForce);
+// Logs the losses for which no call has failed. True if there were any.
+bool logUnreportedLosses(Client& client);
+
+}  // namespace trainfs::client
