@@ -166,7 +166,7 @@ func (n *Node) NodeUnpublishVolume(ctx context.Context, request *csi.NodeUnpubli
 	target := filepath.Clean(request.GetTargetPath())
 	return exclusively(ctx, &n.targets, target, func(context.Context) (*csi.NodeUnpublishVolumeResponse, error) {
 		defer n.Pool.Sweep()
-		if err := mounts.Remove(target); err != nil {
+		if err := n.Pool.Unbind(target); err != nil {
 			return nil, err
 		}
 		slog.Info("unpublished", "volume", request.GetVolumeId(), "target", target)

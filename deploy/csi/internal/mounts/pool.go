@@ -245,10 +245,7 @@ func (p *Pool) isUsed(shared Shared) bool {
 		slog.Warn("cannot tell whether a client is in use", "error", err)
 		return true
 	}
-	root := table.at(shared.MountPoint())
-	return root != nil && slices.ContainsFunc(table, func(mount Mount) bool {
-		return mount.device == root.device && mount.Point != root.Point
-	})
+	return table.hasBindsOf(shared)
 }
 
 func (p *Pool) list() ([]Shared, error) {
