@@ -28,6 +28,6 @@ trainfs_client = executable('trainfs-client',
   'handlers/fuse_ioctl.cc', 'handlers/fuse_locks.cc', 'handlers/fuse_lookup.cc', 'handlers/fuse_meta.cc',
   'handlers/fuse_mount.cc', 'handlers/fuse_move.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc',
   'handlers/fuse_space.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
-  'handlers/fuse_totals.cc', 'handlers/fuse_tree.cc', 'handlers/mount_attributes.cc', 'handlers/unmount_requests.cc',
+  'handlers/fuse_totals.cc', 'handlers/fuse_tree.cc', 'handlers/mount_attributes.cc', 'handlers/unmount/unmount_requests.cc',
   dependencies: [build_commit, pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

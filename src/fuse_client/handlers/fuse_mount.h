@@ -12,7 +12,7 @@
 #include "client/move/unsharer.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/handlers/interrupt_watch.h"
-#include "fuse_client/handlers/unmount_requests.h"
+#include "fuse_client/handlers/unmount/unmount_requests.h"
 #include "fuse_client/kernel/directory_offers.h"
 #include "fuse_client/kernel/handle_table.h"
 #include "fuse_client/kernel/inherited_sizes.h"

@@ -1,4 +1,4 @@
-#include "fuse_client/handlers/unmount_requests.h"
+#include "fuse_client/handlers/unmount/unmount_requests.h"
 
 #include <linux/capability.h>
 #include <spdlog/spdlog.h>
