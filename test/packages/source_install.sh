@@ -20,4 +20,4 @@ unmount_and_stop
 
 mv "$WORK/hidden" "$WORK/clone"
 inside ninja -C "$WORK/clone/build" uninstall >/dev/null
-expect "" inside find /opt /sbin/ -path "$prefix/*" ! -type d -o -name 'mount.*trainfs'
+expect "" inside find /opt /sbin/ -path "$prefix/*" ! -type d -o -name '*mount.*trainfs'

@@ -18,7 +18,7 @@ wanted = """
 /usr/share/bash-completion/completions/tfs /usr/share/zsh/vendor-completions/_tfs
 /usr/share/bash-completion/completions/mkfs.trainfs /usr/share/zsh/vendor-completions/_trainfs
 /usr/share/bash-completion/completions/trainfs-minicluster /usr/share/zsh/vendor-completions/_trainfs-minicluster
-/sbin/mount.fuse.trainfs /usr/lib/sysusers.d/trainfs.conf
+/sbin/mount.fuse.trainfs /sbin/umount.fuse.trainfs /usr/lib/sysusers.d/trainfs.conf
 /usr/sbin/trainfs-gateway /usr/lib/systemd/system/trainfs-gateway@.service /etc/trainfs/gateway.toml.example
 /usr/lib/systemd/system/trainfs-bucket-agent@.service /etc/trainfs/bucket-agent.toml.example
 /usr/lib/sysusers.d/trainfs-bucket-agent.conf /usr/sbin/trainfs-bucket-agent

@@ -36,7 +36,7 @@ bind_mount() {
   thaw
   wait "$unmount"
   queue_files "$mnt/job"
-  begin_unmount -c "$mnt"
+  begin_unmount -c --namespace $$ "$mnt"
   thaw
   wait "$unmount"
   has_queued_files "$other/first"
@@ -113,6 +113,12 @@ forced() {
   log_has "dropped at unmount: /deep/job/3 (creation)"
 }
 
+forced_with_hung_client() {
+  freeze client0
+  fails_with "cannot confirm" umount -fc "$mnt"
+  is_gone "$mnt"
+}
+
 evicted_while_waiting() {
   queue_files "$mnt/job"
   begin_unmount -c "$mnt"
@@ -176,4 +182,4 @@ run_case() {
   "$1"
 }
 side_by_side run_case plain bind_mount lazy_and_crash sigterm_and_crash forced forced_by_signal evicted_while_waiting \
-  down nothing_to_lose sync_options
+  forced_with_hung_client down nothing_to_lose sync_options
