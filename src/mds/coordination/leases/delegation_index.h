@@ -27,12 +27,16 @@ class DelegationIndex {
   // Tracked items plus their holders. Beyond that the oldest items are merged.
   static constexpr size_t kTrackedMax = size_t{256} * 1024;
 
+  static constexpr uint64_t kPageBytes = 4096;
+
   struct Delegation {
     InodeId newest;
     bool names = false;
     // Recalls of presumed items since the session last used the directory. For the owner.
     uint8_t nameRecalls = 0;
-    uint8_t inodeRecalls = 0;
+    uint16_t inodeRecalls = 0;
+    // The sizes of the files that it has granted, in kPageBytes. The count stops at its maximum.
+    uint16_t filePages = 0;
     // For leastUsed(). The MDS sees grants, but not the hits in the client's cache.
     bool isRecent = false;  // it has granted something since leastUsed() last considered it
     bool isOnPath = false;  // it has granted a subdirectory

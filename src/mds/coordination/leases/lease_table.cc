@@ -17,6 +17,15 @@ bool isTooOften(uint8_t& recallsInRow) {
   return recallsInRow == LeaseTable::kRecallsInRowMax;
 }
 
+// The same for an inode that is recalled from `holders` sessions.
+bool isTooOften(DelegationIndex::Delegation& delegation, size_t holders) {
+  const uint64_t worth =
+      std::min(delegation.filePages * DelegationIndex::kPageBytes / LeaseTable::kBytesPerRecall,
+               LeaseTable::kSparingRecallsMax / holders);
+  if (delegation.inodeRecalls < UINT16_MAX) ++delegation.inodeRecalls;
+  return delegation.inodeRecalls >= std::max<uint64_t>(worth, LeaseTable::kRecallsInRowMax);
+}
+
 }  // namespace
 
 // ---- grants ----
@@ -85,6 +94,20 @@ bool LeaseTable::keepInode(SessionId session, InodeId directory, InodeId inode, 
 
 void LeaseTable::noteSubdirectory(SessionId session, InodeId directory) {
   if (auto* delegation = index_.find(session, directory)) delegation->isOnPath = true;
+}
+
+void LeaseTable::noteFile(SessionId session, InodeId directory, uint64_t sizeBytes) {
+  auto* delegation = sizeBytes == 0 ? nullptr : index_.find(session, directory);
+  if (delegation == nullptr) return;
+  const uint64_t pages = ((sizeBytes - 1) / DelegationIndex::kPageBytes) + 1;
+  delegation->filePages = std::min<uint64_t>(delegation->filePages + pages, UINT16_MAX);
+}
+
+uint64_t LeaseTable::bytesCachedByOthers(SessionId session, InodeId directory) {
+  uint64_t pages = 0;
+  for (const SessionId other : index_.sessionsOf(directory))
+    if (other != session) pages += index_.find(other, directory)->filePages;
+  return pages * DelegationIndex::kPageBytes;
 }
 
 void LeaseTable::grantCreated(SessionId session, InodeId directory, const std::string& name,
@@ -211,7 +234,7 @@ void LeaseTable::revokeInode(SessionId by, const Outdated::Changed& changed) {
     for (auto session : cachers.tracked) ledger_.add(session, recall);
     for (auto session : cachers.presumed) {
       ledger_.add(session, recall);
-      if (isTooOften(index_.find(session, directory)->inodeRecalls) &&
+      if (isTooOften(*index_.find(session, directory), cachers.presumed.size()) &&
           !isAdmittedIn(session, directory))
         revokeDirectory(session, directory);
     }
@@ -290,6 +313,7 @@ bool LeaseTable::reclaim(SessionId session, const Reclaim& reclaim) {
   for (auto [directory, newest] : reclaim.delegations) {
     index_.obtain(session, directory);
     index_.grantAll(session, directory, newest);
+    if (newest != kNoInode) noteFile(session, directory, kReclaimedBytes);
   }
   for (auto file : reclaim.filled) fillers_[file].insert(session);
   keepingEverything_.erase(session);

@@ -48,6 +48,12 @@ class LeaseTable {
   // After this many recalls of presumed items, with no use of the directory in between, a session
   // loses all its names there, or the whole delegation.
   static constexpr uint32_t kRecallsInRowMax = 32;
+  // A delegation that covers much file data lasts for one recall of an inode per kBytesPerRecall,
+  // but the holders of a directory share kSparingRecallsMax of those.
+  static constexpr uint64_t kBytesPerRecall = 64 * kKiB;
+  static constexpr uint64_t kSparingRecallsMax = 16384;
+  // The file data that a reclaimed delegation is taken to cover.
+  static constexpr uint64_t kReclaimedBytes = kRecallsInRowMax * kBytesPerRecall;
 
   // This part of the table is only for sessions with no more delegations than the average one.
   static constexpr size_t kReserveShare = 16;
@@ -67,6 +73,10 @@ class LeaseTable {
   bool keepInode(SessionId session, InodeId directory, InodeId inode, bool listed = false);
   // The session was granted a subdirectory, so shed() spares this directory if it can.
   void noteSubdirectory(SessionId session, InodeId directory);
+  // The session was granted a file, and can read and cache its data without a further request.
+  void noteFile(SessionId session, InodeId directory, uint64_t sizeBytes);
+  // An estimate of the file data that the other sessions would lose with their delegations.
+  uint64_t bytesCachedByOthers(SessionId session, InodeId directory);
   // The holder of the directory has created the file and caches it already, so this cannot refuse.
   void grantCreated(SessionId session, InodeId directory, const std::string& name, InodeId inode);
   // Likewise for the names in a directory that it has created.

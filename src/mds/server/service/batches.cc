@@ -11,6 +11,7 @@
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/operations.h"
 #include "mds/state/accounting/quota.h"
+#include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/ops/state_machine.h"
@@ -24,6 +25,8 @@ using Kind = BatchedChange::Kind;
 
 // A hold would cost all of them their caches of the directory.
 constexpr size_t kDelegationsRecalledMax = 8;
+constexpr uint64_t kCachedBytesRecalledMax = kMiB;
+static_assert(kCachedBytesRecalledMax < LeaseTable::kReclaimedBytes);
 // Of the layouts in one grant together.
 constexpr size_t kStripesPerGrantMax = 16'384;
 // Keeps a batch far below kCommandBytesMax. A single unlink never has more.
@@ -31,6 +34,14 @@ constexpr size_t kHoldersPerBatchMax = 65'536;
 
 bool admitsAllKinds(const View& view, const HoldRequest& request) {
   return request.writesBehind && featureLevels(view).level >= kLevelWriteBehind;
+}
+
+bool costsOthersTooMuch(const View& view, LeaseTable& table, SessionId session, InodeId directory) {
+  if (table.contention().has(directory) ||
+      table.index().holdersOf(directory) > kDelegationsRecalledMax)
+    return true;
+  return table.bytesCachedByOthers(session, directory) > kCachedBytesRecalledMax &&
+         !isEmpty(view, directory);
 }
 
 // A batch that is sent again finds the number used.
@@ -56,8 +67,7 @@ Status Operations::admitHold(const Session& session, const HoldRequest& request)
       !leases.holds().admits(session.id, request.directory))
     return Errno(EBUSY);
   if (!leases.holds().isHeld(request.directory) &&
-      (leases.table().contention().has(request.directory) ||
-       leases.table().index().sessionsOf(request.directory).size() > kDelegationsRecalledMax))
+      costsOthersTooMuch(*view, leases.table(), session.id, request.directory))
     return Errno(EBUSY);
   if (request.ifAlone)
     for (const SessionId cacher : leases.table().index().sessionsOf(request.directory))

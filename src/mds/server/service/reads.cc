@@ -57,6 +57,8 @@ void Operations::lend(const Session& session, Node& node, InodeId directory, boo
   }
   bool may = parts_.leases.keepInode(session, directory, inode, listed);
   node.lease = may ? shown : kNoInode;
+  if (may && S_ISREG(node.attributes.mode))
+    parts_.leases.table().noteFile(session.id, directory, node.attributes.sizeBytes);
   if (S_ISDIR(node.attributes.mode)) parts_.leases.table().noteSubdirectory(session.id, directory);
 }
 
