@@ -326,12 +326,12 @@ TEST_CASE("a client that renews has longer than a term to forget something, but 
   CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
 }
 
-TEST_CASE("a client that writes back is not evicted while the recalled file's OST is down") {
+TEST_CASE("a client that writes back has a minute to reply while the recalled file's OST is down") {
   TwoClients t(true);
   t.ost.disconnect();
   t.a.notes->answers = false;
   auto unlinking = t.b.unlinking("f");
-  for (int second = 0; second < 70; ++second) {
+  for (int second = 0; second < 55; ++second) {
     REQUIRE(t.a.renew());
     t.b.renew();
     t.fixture.advance(1 * kj::SECONDS);

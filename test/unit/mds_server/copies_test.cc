@@ -236,7 +236,7 @@ TEST_CASE("fsck compares the replicas of a file and never destroys one") {
   for (auto& ost : t.osts) CHECK(ost.notes->destroyed.empty());
 }
 
-TEST_CASE("a buffering client may ignore a recall only while the recalled data is not writable") {
+TEST_CASE("a buffering client that ignores a recall is evicted also while its data is not writable") {
   ThreeCopies t;
   t.setChain(kFirstChain, 1, {0, 1, 2});
   Client writer(t.fixture, "writer");
@@ -259,34 +259,16 @@ TEST_CASE("a buffering client may ignore a recall only while the recalled data i
     }
     return writer.renew();
   };
-  const auto survivesOutage = [&] {
-    t.setChain(kFirstChain, 2, {0, 1, 2}, 1);
-    if (!survives(80)) return false;
-    t.setChain(kFirstChain, 3, {0, 1, 2});
-    return survives(25);
-  };
+  t.setChain(kFirstChain, 2, {0, 1, 2}, 1);
 
-  SECTION("two of the file's copies serve") {
-    t.setChain(kFirstChain, 2, {0, 1, 2}, 2);
+  SECTION("the file is recalled") {
     recall(Kept::kData, file);
-    CHECK(survives(55));
-    CHECK_FALSE(survives(10));
   }
-  SECTION("one copy serves") {
-    recall(Kept::kData, file);
-    REQUIRE(survivesOutage());
-    CHECK_FALSE(survives(40));
-  }
-  SECTION("one copy serves, and the file's directory is recalled") {
+  SECTION("the file's directory is recalled") {
     recall(Kept::kDirectory, kRootInode);
-    REQUIRE(survivesOutage());
-    CHECK_FALSE(survives(40));
   }
-  SECTION("one copy serves, but the recall needs no flush") {
-    recall(Kept::kNames, kRootInode);
-    recall(Kept::kAttributes, kRootInode);
-    CHECK_FALSE(survivesOutage());
-  }
+  CHECK(survives(55));
+  CHECK_FALSE(survives(10));
 }
 
 }  // namespace trainfs::copies_test

@@ -1,15 +1,11 @@
 #include "mds/coordination/leases/lease_service.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <utility>
 
-#include "mds/cluster/map/chain_heads.h"
 #include "mds/coordination/leases/shedding.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/replica/net/wire.h"
-#include "mds/state/namespace/namespace.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
@@ -33,28 +29,12 @@ kj::Promise<bool> askWritten(rpc::ClientCallback::Client& callback, InodeId file
   return request.send().then([](auto&&) { return true; }, [](kj::Exception&&) { return false; });
 }
 
-// Writes to a lost chain fail instead of waiting.
-bool hasUnwritableChain(const View& view, const OstTable& osts, InodeId file) {
-  Layout layout;
-  try {
-    const auto node = loadNode(view, file);
-    if (node && S_ISREG(node->attributes.mode)) layout = node->layout();
-  } catch (const kj::Exception&) {
-    return false;  // a corrupt record must not end the loop that watches all deadlines
-  }
-  for (const auto& component : layout.components)
-    for (const ChainId chain : component.chains)
-      if (!takesChanges(osts, chain) && !isChainLost(osts, chain)) return true;
-  return false;
-}
-
 }  // namespace
 
-LeaseService::LeaseService(Store& store, SessionTable& sessions, OstTable& osts, kj::Timer& timer,
+LeaseService::LeaseService(Store& store, SessionTable& sessions, kj::Timer& timer,
                            const ServerOptions& options, Statistics& statistics, kj::TaskSet& tasks)
     : store_(store),
       sessions_(sessions),
-      osts_(osts),
       timer_(timer),
       clock_(timer),
       options_(options),
@@ -281,37 +261,15 @@ void LeaseService::checkDeadlines() {
   }
 }
 
-// A client that flushes its writes keeps renewing, and may need longer than a lease duration. One
-// that buffers writes may be waiting for an OST, and an eviction would lose them. That check reads
-// the store, so it runs only in the second half of the time limit.
+// A client that keeps renewing may need longer than a lease duration. An OST that is down is no
+// excuse: the client then replies without the file's report.
 bool LeaseService::isOverdue(const Session& session) {
   const auto now = clock_.now();
   auto& recipient = recipients_[session.id];
   const auto reportedAt = recipient.reportInLogSince.lock();
   if (reportedAt && *reportedAt + kLogStall <= now) recipient.excusedAt = now;
   const auto sentAt = table_.ledger().oldest(session.id);
-  if (!sentAt) return false;
-  const auto waited = now - std::max(*sentAt, recipient.excusedAt);
-  if (session.writesBack && waited >= options_.silenceMax / 2 && mayWaitForOst(session.id)) {
-    recipient.excusedAt = now;
-    return false;
-  }
-  return waited >= options_.silenceMax;
-}
-
-// One reply covers many recalls, so one file can delay them all. The recall of a delegation may
-// make the client flush any file that it writes.
-bool LeaseService::mayWaitForOst(SessionId session) {
-  const auto view = store_.snapshot();
-  const auto isStuck = [&](InodeId file) { return hasUnwritableChain(*view, osts_, file); };
-  bool flushesAll = false;
-  for (const auto& recall : table_.ledger().owedBy(session)) {
-    if (recall.what == Kept::kDirectory || recall.what == Kept::kEverything)
-      flushesAll = true;
-    else if (recall.what != Kept::kNames && isStuck(recall.inode))
-      return true;
-  }
-  return flushesAll && std::ranges::any_of(writtenBy(*view, session), isStuck);
+  return sentAt && now - std::max(*sentAt, recipient.excusedAt) >= options_.silenceMax;
 }
 
 std::shared_ptr<void> LeaseService::noteReportInLog(const Session& session) {

@@ -31,7 +31,7 @@ class LeaseService {
   using Evict = DirectoryHolds::Evict;
 
   // `tasks` is outlived by all parts.
-  LeaseService(Store& store, SessionTable& sessions, OstTable& osts, kj::Timer& timer,
+  LeaseService(Store& store, SessionTable& sessions, kj::Timer& timer,
                const ServerOptions& options, Statistics& statistics, kj::TaskSet& tasks);
   void onSilence(Evict evict) { evict_ = std::move(evict); }
   // Watches deadlines, contention and the size of the table, as long as the server runs.
@@ -137,8 +137,7 @@ class LeaseService {
   struct Recipient {
     bool scheduled = false;  // for sendScheduled()
     uint32_t calls = 0;      // unanswered, on the present connection
-    // The last time that it was found waiting for an OST or for the log.
-    // See isOverdue().
+    // The last time that it was found waiting for the log. See isOverdue().
     kj::TimePoint excusedAt = kj::origin<kj::TimePoint>();
     std::weak_ptr<kj::TimePoint> reportInLogSince;
     Condition changed;  // it got a recall, answered one, reconnected or ended
@@ -156,13 +155,11 @@ class LeaseService {
   bool isAskedFor(InodeId file, const Claim& claim);
   void checkDeadlines();
   bool isOverdue(const Session& session);
-  bool mayWaitForOst(SessionId session);
   void shed();
   void publish();
 
   Store& store_;
   SessionTable& sessions_;
-  OstTable& osts_;
   kj::Timer& timer_;
   LeaseClock clock_;
   const ServerOptions& options_;

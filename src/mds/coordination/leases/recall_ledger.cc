@@ -124,13 +124,6 @@ std::vector<SessionId> RecallLedger::debtors() const {
   return sessions;
 }
 
-std::vector<Recall> RecallLedger::owedBy(SessionId session) const {
-  std::vector<Recall> recalls;
-  if (auto found = debtors_.find(session); found != debtors_.end())
-    for (const auto& [recall, debt] : found->second.debts) recalls.push_back(recall);
-  return recalls;
-}
-
 std::optional<kj::TimePoint> RecallLedger::oldest(SessionId session) const {
   std::optional<kj::TimePoint> oldest;
   auto found = debtors_.find(session);

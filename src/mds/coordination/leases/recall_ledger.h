@@ -48,7 +48,6 @@ class RecallLedger {
 
   bool empty() const { return debtors_.empty(); }
   std::vector<SessionId> debtors() const;
-  std::vector<Recall> owedBy(SessionId session) const;
   // When the session's oldest unanswered recall was first sent.
   std::optional<kj::TimePoint> oldest(SessionId session) const;
   // How often add() was called.

@@ -38,7 +38,7 @@ kj::Promise<void> runDespiteDamage(Leadership& leader, const char* name, auto& s
 
 ClientState::ClientState(Leadership& leader, OstTable& osts)
     : locks(sessions),
-      leases(leader.store, sessions, osts, leader.timer, leader.options, leader.statistics,
+      leases(leader.store, sessions, leader.timer, leader.options, leader.statistics,
              leader.tasks()) {}
 
 MutationServices::MutationServices(Leadership& leader, OstTable& osts)
