@@ -14,8 +14,10 @@ interface MdtPeer {
   # The directory's inode record, and the name's entry record in it, empty if there is none; `place`: the cookie that it has,
   # or would get. mdt: who has the name; if that is another one, it is to be asked. ESTALE, ENOTDIR, ENAMETOOLONG.
 
-  seeInode @1 (inode :UInt64) -> (error :UInt16, record :Data, empty :Bool, acls :List(Xattr));
+  seeInode @1 (inode :UInt64, renamedBy :Data) -> (error :UInt16, record :Data, empty :Bool, acls :List(Xattr));
   # empty: a directory without names in this MDT. ESTALE.
+  # renamedBy: the name of a client that is about to rename this directory. Then only `error` is set; see
+  # PeerMdt::checkRename. An older MDS ignores the field.
 
   ascend @2 (directory :UInt64, wanted :UInt64) -> (error :UInt16, found :Bool, above :UInt64);
   # Whether `wanted` is `directory` or above it, as far as this MDT has the way up; `above`: where another one goes on, 0: that

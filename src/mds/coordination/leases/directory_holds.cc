@@ -1,5 +1,7 @@
 #include "mds/coordination/leases/directory_holds.h"
 
+#include <kj/vector.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -30,15 +32,17 @@ bool DirectoryHolds::admits(SessionId session, InodeId directory) const {
 }
 
 // An admitted mutation also keeps the delegation from being shed.
-void DirectoryHolds::add(SessionId session, InodeId directory) {
+void DirectoryHolds::add(SessionId session, InodeId directory, InodeId madeIn) {
   auto [entry, isNew] = holds_.try_emplace(directory);
   if (!isNew) return;
   Hold& hold = entry->second;
   hold.number = ++added_;
+  hold.origin = madeIn == kNoInode ? hold.number : holds_.at(madeIn).origin;
   hold.claim.by = session;
   parts_.table.declare(hold.claim, {.names = {{directory, {}, true}}, .inodes = {{directory}}});
   parts_.table.admit(hold.claim, true);
   bySession_[session].insert(directory);
+  tree_.add(directory, madeIn);
 }
 
 void DirectoryHolds::beginEnd(SessionId session, InodeId directory) {
@@ -50,6 +54,7 @@ void DirectoryHolds::end(SessionId session, InodeId directory) {
   auto entry = holds_.extract(directory);
   Hold& hold = entry.mapped();
   parts_.table.declare(hold.claim, {});
+  tree_.remove(directory);
   hold.ended.notify();
   if (hold.recalled) pausedUntil_.insert_or_assign(directory, parts_.clock.now() + kPause);
   for (const auto& owner : hold.owners) {
@@ -65,6 +70,8 @@ void DirectoryHolds::end(SessionId session, InodeId directory) {
 void DirectoryHolds::drop(SessionId session) {
   const auto own = bySession_.find(session);
   if (own == bySession_.end()) return;
+  if (const auto ended = parts_.sessions.find(session))
+    abandoned_.add({ended->clientName, parts_.clock.now(), parts_.options.wallClock(), own->second});
   for (const InodeId directory : std::set(own->second)) end(session, directory);
 }
 
@@ -133,6 +140,25 @@ kj::Promise<void> DirectoryHolds::returned(InodeId directory) {
   return holds_.at(directory).ended.wait();
 }
 
+// A queued mkdir adds a hold whose changes may follow in a later batch, so this looks again. Holds
+// that were requested after the call do not count, or a busy client could delay it without end.
+kj::Promise<void> DirectoryHolds::returnedWithin(InodeId top, SessionId by) {
+  const uint64_t newest = added_;
+  for (;;) {
+    kj::Vector<kj::Promise<void>> returns;
+    for (const InodeId directory : tree_.within(top))
+      if (const Hold& hold = holds_.at(directory); hold.claim.by != by && hold.origin <= newest)
+        returns.add(returned(directory));
+    if (returns.empty()) co_return;
+    co_await kj::joinPromises(returns.releaseAsArray());
+  }
+}
+
+void DirectoryHolds::noteMoved(InodeId inode) {
+  tree_.noteMoved(inode);
+  abandoned_.noteMoved(inode);
+}
+
 kj::Promise<void> DirectoryHolds::insist(InodeId directory, uint64_t number) {
   auto& clock = parts_.clock;
   auto since = clock.now();
@@ -164,6 +190,7 @@ void DirectoryHolds::ask(Session& session, InodeId directory) {
 void DirectoryHolds::tick() {
   const auto now = parts_.clock.now();
   std::erase_if(pausedUntil_, [&](const auto& pause) { return pause.second <= now; });
+  abandoned_.expire(now);
 }
 
 }  // namespace trainfs::mds

@@ -16,6 +16,8 @@
 
 #include "mds/base/condition.h"
 #include "mds/base/options.h"
+#include "mds/coordination/leases/abandoned_holds.h"
+#include "mds/coordination/leases/directory_tree.h"
 #include "mds/coordination/leases/lease_clock.h"
 #include "mds/coordination/leases/lease_table.h"
 #include "mds/coordination/sessions/session_table.h"
@@ -30,6 +32,7 @@ class DirectoryHolds {
 
   using Evict = std::function<void(std::shared_ptr<Session>, const char* why)>;
   struct Parts {
+    Store& store;
     LeaseTable& table;
     SessionTable& sessions;
     LeaseClock& clock;
@@ -45,8 +48,9 @@ class DirectoryHolds {
 
   // Whether the session may take or extend the hold now.
   bool admits(SessionId session, InodeId directory) const;
-  // No other session is granted anything of the directory until the hold ends.
-  void add(SessionId session, InodeId directory);
+  // No other session is granted anything of the directory until the hold ends. `madeIn`: the
+  // held directory in which a batch makes this one.
+  void add(SessionId session, InodeId directory, InodeId madeIn = kNoInode);
   // The end of the hold is on its way into the log, and then in the store.
   void beginEnd(SessionId session, InodeId directory);
   void end(SessionId session, InodeId directory);
@@ -72,13 +76,23 @@ class DirectoryHolds {
   // Recalls the hold, and resolves when it has ended.
   kj::Promise<void> returned(InodeId directory);
 
-  // Frees the memory of pauses that are over.
+  // ---- for renames of directories ----
+
+  // Recalls the holds of other sessions at or below `top`. Resolves when the changes that were
+  // queued there at the time of the call are in the store or lost.
+  kj::Promise<void> returnedWithin(InodeId top, SessionId by);
+  // The store may have another parent for the inode now.
+  void noteMoved(InodeId inode);
+  AbandonedHolds& abandoned() { return abandoned_; }
+
+  // Frees the memory of pauses and abandoned holds that are over.
   void tick();
 
  private:
   struct Hold {
     LeaseTable::Mutation claim;
     uint64_t number = 0;
+    uint64_t origin = 0;  // the number of the requested hold from which it descends by mkdirs
     bool recalled = false;
     bool ending = false;
     Condition ended;
@@ -91,6 +105,8 @@ class DirectoryHolds {
   Parts parts_;
   Evict evict_;
   std::unordered_map<InodeId, Hold> holds_;
+  DirectoryTree tree_{parts_.store};  // of holds_
+  AbandonedHolds abandoned_{parts_.store};
   std::map<SessionId, std::set<InodeId>> bySession_;
   std::map<QuotaOwner, std::set<InodeId>> reserving_;
   std::unordered_map<InodeId, kj::TimePoint> pausedUntil_;

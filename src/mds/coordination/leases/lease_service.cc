@@ -49,6 +49,13 @@ LeaseService::LeaseService(Store& store, SessionTable& sessions, kj::Timer& time
 
 // ---- mutations ----
 
+// Every move of a directory has a claim on that directory's MDT.
+LeaseService::Claim::~Claim() {
+  for (const auto& changed : mutation_.outdated.inodes)
+    if (changed.data) holds_.noteMoved(changed.inode);
+  table_.declare(mutation_, {});
+}
+
 bool LeaseService::Claim::covers(Outdated outdated) {
   table_.declare(mutation_, std::move(outdated));
   // The holder's last batch may add to what has to be recalled.

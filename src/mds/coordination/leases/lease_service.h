@@ -55,7 +55,7 @@ class LeaseService {
    public:
     Claim(LeaseService& leases, SessionId by)
         : table_(leases.table_), holds_(leases.holds_), mutation_{.by = by} {}
-    ~Claim() { table_.declare(mutation_, {}); }
+    ~Claim();
     KJ_DISALLOW_COPY_AND_MOVE(Claim);
 
     // Starts the recalls. True: no other session caches any of it. What is done in the same turn of
@@ -167,7 +167,7 @@ class LeaseService {
   kj::TaskSet& tasks_;
   Evict evict_;
   LeaseTable table_;
-  DirectoryHolds holds_{{table_, sessions_, clock_, options_, tasks_},
+  DirectoryHolds holds_{{store_, table_, sessions_, clock_, options_, tasks_},
                         [this](auto session, const char* why) { evict_(session, why); }};
   Openers openers_{sessions_, timer_, tasks_};
   std::map<SessionId, Recipient> recipients_;

@@ -103,6 +103,18 @@ class MdtLinks::Link final : public PeerMdt, public TotalsPeer {
     co_return InodeId{answer.getInode()};
   }
 
+  // The client has another session there, so its own holds are recalled too.
+  kj::Promise<Status> checkRename(InodeId directory, SessionId /*by*/,
+                                  std::string clientName) override {
+    auto peer = co_await connected();
+    auto request = peer->client.seeInodeRequest();
+    request.setInode(directory.value);
+    request.setRenamedBy(bytes(clientName));
+    auto answer = co_await ask(peer, request.send());
+    if (answer.getError() != 0) co_return Errno(answer.getError());
+    co_return Done{};
+  }
+
   kj::Promise<Status> prepare(TransactionId transaction, Parts parts) override {
     auto peer = co_await connected();
     auto request = peer->client.prepareRequest();

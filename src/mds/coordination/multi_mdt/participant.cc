@@ -132,6 +132,18 @@ kj::Promise<Result<Way>> Participant::path(NamePlace at, InodeId root) {
   co_return way;
 }
 
+// The wait is short, so that the error goes to a caller whose request has not timed out.
+kj::Promise<Status> Participant::checkRename(InodeId directory, SessionId by,
+                                             std::string clientName) {
+  constexpr kj::Duration kHoldsTimeout = 1 * kj::SECONDS;
+  auto& holds = services_.leases.holds();
+  auto returned = holds.returnedWithin(directory, by).then([] { return true; });
+  auto timeout = services_.timer.afterDelay(kHoldsTimeout).then([] { return false; });
+  if (!co_await returned.exclusiveJoin(kj::mv(timeout))) co_return Errno(kPlanAnew);
+  if (!holds.abandoned().admitRename(directory, clientName)) co_return Errno(EIO);
+  co_return Done{};
+}
+
 bool Participant::knows(const NamedInode& name) const {
   auto view = services_.store.snapshot();
   if (name.inode.birthMdt() != mdt_) return isNamedAt(*view, name.at, name.inode);

@@ -55,6 +55,7 @@ class Participant final : public PeerMdt {
   kj::Promise<Result<Way>> path(NamePlace at, InodeId root) override;
   kj::Promise<InodeId> newInode() override { return services_.choices.newInode(); }
   kj::Promise<std::vector<NamedInode>> unknownOf(std::vector<NamedInode> names) override;
+  kj::Promise<Status> checkRename(InodeId directory, SessionId by, std::string clientName) override;
   kj::Promise<Status> prepare(TransactionId transaction, Parts parts) override;
   kj::Promise<void> settle(TransactionId transaction, bool decided) override;
   kj::Promise<Fate> fate(TransactionId transaction, uint16_t mdt) override {

@@ -79,6 +79,9 @@ struct Session {
   uint32_t requestsInFlight = 0;
   RequestOrder order;
   uint32_t holdRequests = 0, batchesInLog = 0;  // see DirectoryHolds
+  // By slot, the sequence of the last rename that has failed for lost changes. The log does not
+  // have that error, and the request must fail again if it is resent.
+  std::unordered_map<uint16_t, uint64_t> refusedRenames;
   // After `lapsed`, `ending` or `reconciling` changed, a lapsed session was renewed, or the session
   // was erased.
   Condition changed;

@@ -210,7 +210,7 @@ void Operations::prepareBatch(Session& session, BatchOp& op, NamesInFlight::Hold
       parts_.leases.table().grantCreated(session.id, change.directory, change.name, change.inode);
       if (change.kind != Kind::kMkdir) continue;
       parts_.leases.table().grantEmpty(session.id, change.inode);
-      holds.add(session.id, change.inode);
+      holds.add(session.id, change.inode, change.directory);
     } else if (change.removesInode() && isHeld) {
       names.doom(change.inode);
       if (op.holders.size() > kHoldersPerBatchMax) continue;

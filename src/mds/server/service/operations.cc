@@ -13,6 +13,7 @@
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/access_reports.h"
 #include "mds/server/service/certain_error.h"
+#include "mds/server/service/rename_check.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/namespace/directory.h"
@@ -236,7 +237,7 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
     co_await holds.returned(held);
   }
   LeaseService::Claim claim(parts_.leases, session->id);
-  for (bool appendEnded = false;;) {
+  for (bool appendEnded = false, areTreesChecked = false;;) {
     const bool isBetweenAppends = std::exchange(appendEnded, false);
     if (!isItsTurn(request.op, claim)) {
       if (co_await waitForTurn(request.op, claim)) continue;
@@ -249,8 +250,11 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
       continue;
     }
     if (reply.error != 0) co_return;
-    if (auto cleared = clearSetGroupId(request, *session)) {
-      reply.error = co_await *std::move(cleared);
+    auto step = clearSetGroupId(request, *session);
+    if (!step && !std::exchange(areTreesChecked, true))
+      step = checkRenamedTrees(parts_, *session, request);
+    if (step) {
+      reply.error = co_await *std::move(step);
       if (reply.error != 0) co_return;
       continue;
     }

@@ -28,6 +28,11 @@ class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
   }
 
   kj::Promise<void> seeInode(SeeInodeContext context) override {
+    if (const auto params = context.getParams(); params.hasRenamedBy()) {
+      const Status status = co_await participant_.checkRename(
+          {params.getInode()}, kMdsItself, std::string(text(params.getRenamedBy())));
+      co_return context.getResults().setError(status.errnoOrZero());
+    }
     auto seen = co_await participant_.seeInode({context.getParams().getInode()});
     auto results = context.getResults();
     results.setError(seen.errnoOrZero());
