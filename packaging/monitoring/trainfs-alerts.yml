@@ -110,6 +110,12 @@ groups:
         annotations:
           summary: "{{ $labels.mount }} on {{ $labels.instance }} has lost contact with an MDT"
           description: "Check the network between that node and the MDSs."
+      - alert: TrainfsClientLostChanges
+        expr: increase(trainfs_client_lost_changes_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The client of {{ $labels.mount }} on {{ $labels.instance }} has lost changes"
+          description: "Search that client's log for 'lost change', and write those files again."
       - alert: TrainfsClientCrashed
         expr: increase(trainfs_client_crashes_total[30m]) > 0
         labels: {severity: warning}

@@ -17,6 +17,9 @@ namespace trainfs::activity {
 inline constexpr size_t kJobNameBytesMax = 96, kFactsBytesMax = 4096;
 inline constexpr size_t kJobsPerReportMax = 64, kFilesPerJobMax = 16, kOstsPerReportMax = 64;
 inline constexpr size_t kDemandsPerReportMax = 256;
+inline constexpr size_t kLossExamplesMax = 3, kLossExampleBytesMax = 512, kLossesPerViewMax = 1024;
+
+inline constexpr uint64_t kLossShownSeconds = 86'400;
 
 // `tfs profile` sets it to a random hexadecimal number for its command.
 inline constexpr const char* kProfileVariable = "TRAINFS_PROFILE";
@@ -94,6 +97,17 @@ struct Demand {
   Rates rates = {};
 };
 
+// The changes that a client process has lost, or the directories that it held when its session
+// ended.
+struct Loss {
+  uint64_t count = 0;
+  std::vector<std::string> examples = {};  // paths
+  uint64_t ageSeconds = 0;                 // of the last loss, when the client reported it
+  // Only in a View.
+  std::string client = {};
+  uint64_t timeSeconds = 0;  // since 1970, by the MDS's clock
+};
+
 // The counters of a report are increments.
 struct Report {
   uint64_t number = 0;  // the same only if the report is resent
@@ -102,6 +116,7 @@ struct Report {
   std::vector<OstUse> osts = {};
   std::vector<Demand> demands = {};
   std::string facts = {};
+  Loss loss = {};  // A report with a loss has nothing else.
 };
 
 struct Reply {
@@ -118,6 +133,8 @@ struct Query {
     kFacts = 8,  // of the mounts
     kOsts = 16,
     kFiles = 32,
+    kLosses = 64,  // the only part that other MDTs have too
+    kLossPaths = 128,
   };
   uint32_t parts = 0;
   // These select jobs.
@@ -138,6 +155,8 @@ struct View {
   std::vector<OstUse> osts = {};
   std::vector<FileUse> files = {};  // the busiest of the last complete window
   uint32_t fileWindowMilliseconds = 0;
+  std::vector<Loss> losses = {};     // as clients have reported them
+  std::vector<Loss> abandoned = {};  // holds of this MDT
 };
 
 // The same view, with each counter less what it was in an earlier view of the same query. The

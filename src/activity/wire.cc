@@ -126,6 +126,27 @@ Rates take(rpc::LimitShare::Reader in) {
   return {in.getBytesPerSecond(), in.getOperationsPerSecond()};
 }
 
+void put(const Loss& loss, rpc::Loss::Builder out) {
+  out.setCount(loss.count);
+  auto examples = out.initExamples(loss.examples.size());
+  for (size_t i = 0; i < loss.examples.size(); ++i) examples.set(i, asData(loss.examples[i]));
+  out.setAgeSeconds(loss.ageSeconds);
+  out.setClient(asData(loss.client));
+  out.setTimeSeconds(loss.timeSeconds);
+}
+
+Loss take(rpc::Loss::Reader in) {
+  Loss loss{.count = in.getCount(),
+            .ageSeconds = std::min(in.getAgeSeconds(), kLossShownSeconds),
+            .client = asText(in.getClient()),
+            .timeSeconds = in.getTimeSeconds()};
+  for (const auto example : in.getExamples()) {
+    if (loss.examples.size() == kLossExamplesMax) break;
+    loss.examples.push_back(asText(example, kLossExampleBytesMax));
+  }
+  return loss;
+}
+
 void put(const JobUse& job, rpc::JobUse::Builder out);
 
 template <typename Item, typename List>
@@ -180,6 +201,7 @@ void encode(const Report& report, capnp::AnyPointer::Builder out) {
   putAll(report.osts, root.initOsts(report.osts.size()));
   putAll(report.demands, root.initDemands(report.demands.size()));
   root.setFacts(asData(report.facts));
+  if (report.loss.count != 0) put(report.loss, root.initLoss());
 }
 
 Report decodeReport(capnp::AnyPointer::Reader in) {
@@ -189,7 +211,8 @@ Report decodeReport(capnp::AnyPointer::Reader in) {
                 .jobs = takeJobs(root.getJobs(), kJobsPerReportMax, kFilesPerJobMax),
                 .osts = takeAll(root.getOsts(), kOstsPerReportMax),
                 .demands = takeAll(root.getDemands(), kDemandsPerReportMax),
-                .facts = asText(root.getFacts(), kFactsBytesMax)};
+                .facts = asText(root.getFacts(), kFactsBytesMax),
+                .loss = take(root.getLoss())};
   for (auto& job : report.jobs)
     for (auto& file : job.files) file.job = file.path = {};
   return report;
@@ -235,6 +258,8 @@ void encode(const View& view, capnp::AnyPointer::Builder out) {
   putAll(view.osts, root.initOsts(view.osts.size()));
   putAll(view.files, root.initFiles(view.files.size()));
   root.setFileWindowMilliseconds(view.fileWindowMilliseconds);
+  putAll(view.losses, root.initLosses(view.losses.size()));
+  putAll(view.abandoned, root.initAbandoned(view.abandoned.size()));
 }
 
 View decodeView(capnp::AnyPointer::Reader in) {
@@ -248,7 +273,9 @@ View decodeView(capnp::AnyPointer::Reader in) {
           .mounts = takeAll(root.getMounts(), kViewRowsMax),
           .osts = takeAll(root.getOsts(), kViewRowsMax),
           .files = takeAll(root.getFiles(), kViewRowsMax),
-          .fileWindowMilliseconds = root.getFileWindowMilliseconds()};
+          .fileWindowMilliseconds = root.getFileWindowMilliseconds(),
+          .losses = takeAll(root.getLosses(), kLossesPerViewMax),
+          .abandoned = takeAll(root.getAbandoned(), kLossesPerViewMax)};
 }
 
 }  // namespace trainfs::activity

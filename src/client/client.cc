@@ -83,6 +83,7 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
       }) {
   inodes_.onUnkept([this](InodeId inode) { upper_->invalidatePagesLater(inode); });
   if (softTimeout_) files_.restores().setTimeout(*softTimeout_);
+  activity_->losses().watch(lostChanges_);
   data_->onStaleSession([this] { mds_->checkSession(); });
 }
 
@@ -471,6 +472,7 @@ void Client::tick() {
   readAhead_.dropOld();
   importAhead_.tick();
   lostChanges_.tick();
+  activity_->losses().tick();
   inodes_.dropIdle();
   files_.writeBack().trim();
   if (records_ != nullptr) records_->trim();

@@ -69,6 +69,14 @@ struct LimitShare {
   operationsPerSecond @1 :UInt64;
 }
 
+struct Loss {
+  count @0 :UInt64;
+  examples @1 :List(Data);
+  ageSeconds @2 :UInt64;
+  client @3 :Data;
+  timeSeconds @4 :UInt64;
+}
+
 struct ActivityReport {
   number @0 :UInt64;
   usage @1 :Usage;
@@ -76,6 +84,7 @@ struct ActivityReport {
   osts @3 :List(OstUse);
   demands @4 :List(LimitDemand);
   facts @5 :Data;
+  loss @6 :Loss;
 }
 
 struct ActivityReply {
@@ -102,4 +111,6 @@ struct ActivityView {
   osts @7 :List(OstUse);
   files @8 :List(FileUse);
   fileWindowMilliseconds @9 :UInt32;
+  losses @10 :List(Loss);
+  abandoned @11 :List(Loss);
 }

@@ -9,6 +9,7 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/health/backup_health.h"
 #include "admin/health/bucket_health.h"
+#include "admin/health/loss_health.h"
 #include "admin/health/replication.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -81,6 +82,7 @@ HealthReport examineHealth(const Mount& mount, const HealthChecks& checks) {
   add({diagnoseBackups(status.config, std::time(nullptr))});
   add({diagnoseSchedules(mount, status.config, std::time(nullptr))});
   if (status.error.empty()) add(checkBuckets(mount, survey));
+  if (status.error.empty()) add(checkLosses(mount, survey, checks.showsPaths));
   add(checks.clocks(mount, survey));
   if (status.error.empty()) add(checks.keys(mount, survey));
   stableSort(report.findings, std::greater{}, &HealthFinding::severity);

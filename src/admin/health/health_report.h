@@ -33,6 +33,7 @@ struct HealthChecks {
   using Check = std::function<CheckResult(const Mount&, const ClusterSurvey&)>;
   std::function<std::map<uint32_t, std::string>(const ClusterStatus&)> probe = probeOstsInUse;
   Check clocks = checkClockSkew, keys = checkKeys, manager = checkManager;
+  bool showsPaths = true;  // false if others than administrators may see the findings
 };
 // It takes a bounded time.
 HealthReport examineHealth(const Mount& mount, const HealthChecks& checks = {});

@@ -140,6 +140,7 @@ void ActivityMeter::step() {
 }
 
 void ActivityMeter::flush() {
+  losses_.flush();
   if (isScheduled_) report();
 }
 

@@ -14,6 +14,7 @@
 #include "activity/records.h"
 #include "client/activity/callers.h"
 #include "client/activity/limiter.h"
+#include "client/activity/loss_reporter.h"
 #include "client/activity/reread_sampler.h"
 #include "client/base/alarms.h"
 #include "client/base/statistics.h"
@@ -41,6 +42,7 @@ class ActivityMeter {
 
   Callers& callers() { return callers_; }
   Limiter& limiter() { return limiter_; }
+  LossReporter& losses() { return losses_; }
   void count(Caller& caller, const CallEvent& event);
   // For a large file whose inode may be dropped before the next report, as when the library closes
   // it. The caller does not hold the inode's mutex.
@@ -75,6 +77,7 @@ class ActivityMeter {
   Callers callers_;
   Limiter limiter_;
   RereadSampler rereads_;
+  LossReporter losses_{mds_, statistics_};
 
   std::atomic<bool> isScheduled_ = false;
   Mutex mutex_;

@@ -1,2 +1,2 @@
 client_activity_sources = files('activity_meter.cc', 'caller.cc', 'callers.cc', 'job_lookup.cc', 'limiter.cc',
-  'reread_sampler.cc')
+  'loss_reporter.cc', 'reread_sampler.cc')

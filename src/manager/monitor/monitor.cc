@@ -199,7 +199,8 @@ class Monitor::Impl {
         .probe = [this](const auto& status) { return probe(status); },
         .clocks = [this](const auto& at, const auto& survey) { return checkClocks(at, survey); },
         .keys = [this](const auto& at, const auto& survey) { return checkKeys(at, survey); },
-        .manager = [](const auto&, const auto&) { return tfs::CheckResult(); }};
+        .manager = [](const auto&, const auto&) { return tfs::CheckResult(); },
+        .showsPaths = false};
     HealthSnapshot health{.report = tfs::examineHealth(mount, checks)};
     if (health.report.survey.status.error.empty())
       if (auto reply = tfs::askManager(mount); !reply.error)

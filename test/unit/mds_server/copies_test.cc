@@ -236,7 +236,8 @@ TEST_CASE("fsck compares the replicas of a file and never destroys one") {
   for (auto& ost : t.osts) CHECK(ost.notes->destroyed.empty());
 }
 
-TEST_CASE("a buffering client that ignores a recall is evicted also while its data is not writable") {
+TEST_CASE(
+    "a buffering client that ignores a recall is evicted also while its data is not writable") {
   ThreeCopies t;
   t.setChain(kFirstChain, 1, {0, 1, 2});
   Client writer(t.fixture, "writer");

@@ -65,6 +65,7 @@ class StorePeer final : public PeerMdt {
 
   kj::Promise<Result<Ascent>> ascend(InodeId, InodeId) override { KJ_UNIMPLEMENTED("by a plan"); }
   kj::Promise<Result<Way>> path(NamePlace, InodeId) override { KJ_UNIMPLEMENTED("by a plan"); }
+  kj::Promise<Status> checkRename(InodeId, SessionId, std::string) override { KJ_UNIMPLEMENTED(); }
   kj::Promise<Status> prepare(TransactionId, Parts) override { KJ_UNIMPLEMENTED("by a plan"); }
   kj::Promise<void> settle(TransactionId, bool) override { KJ_UNIMPLEMENTED("by a plan"); }
   kj::Promise<Fate> fate(TransactionId, uint16_t) override { KJ_UNIMPLEMENTED("by a plan"); }

@@ -25,6 +25,7 @@ class UnaskedMdt : public PeerMdt {
   kj::Promise<std::vector<NamedInode>> unknownOf(std::vector<NamedInode>) override {
     KJ_UNIMPLEMENTED();
   }
+  kj::Promise<Status> checkRename(InodeId, SessionId, std::string) override { KJ_UNIMPLEMENTED(); }
   kj::Promise<Status> prepare(TransactionId, Parts) override { KJ_UNIMPLEMENTED(); }
   kj::Promise<void> settle(TransactionId, bool) override { KJ_UNIMPLEMENTED(); }
   kj::Promise<Fate> fate(TransactionId, uint16_t) override { KJ_UNIMPLEMENTED(); }

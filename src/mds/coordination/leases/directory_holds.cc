@@ -71,7 +71,8 @@ void DirectoryHolds::drop(SessionId session) {
   const auto own = bySession_.find(session);
   if (own == bySession_.end()) return;
   if (const auto ended = parts_.sessions.find(session))
-    abandoned_.add({ended->clientName, parts_.clock.now(), parts_.options.wallClock(), own->second});
+    abandoned_.add(
+        {ended->clientName, parts_.clock.now(), parts_.options.wallClock(), own->second});
   for (const InodeId directory : std::set(own->second)) end(session, directory);
 }
 

@@ -49,7 +49,7 @@ LeaseService::LeaseService(Store& store, SessionTable& sessions, kj::Timer& time
 
 // ---- mutations ----
 
-// Every move of a directory has a claim on that directory's MDT.
+// Each move of a directory has a claim on that directory's MDT.
 LeaseService::Claim::~Claim() {
   for (const auto& changed : mutation_.outdated.inodes)
     if (changed.data) holds_.noteMoved(changed.inode);

@@ -25,8 +25,8 @@ class PeerMdt {
   virtual kj::Promise<Result<Way>> path(NamePlace at, InodeId root) = 0;  // from the root
   virtual kj::Promise<InodeId> newInode() = 0;
 
-  // Before a client renames a directory of this MDT. EIO, once: the tree may lack changes of another
-  // client. kPlanAnew: holds in the tree have yet to be returned.
+  // Before a client renames a directory of this MDT. EIO, once: the tree may lack changes of
+  // another client. kPlanAnew: holds in the tree have yet to be returned.
   virtual kj::Promise<Status> checkRename(InodeId directory, SessionId by,
                                           std::string clientName) = 0;
 

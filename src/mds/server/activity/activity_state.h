@@ -7,6 +7,7 @@
 
 #include "mds/server/activity/activity_table.h"
 #include "mds/server/activity/limit_shares.h"
+#include "mds/server/activity/loss_table.h"
 
 namespace trainfs::mds {
 
@@ -17,6 +18,7 @@ struct ActivityState {
   const kj::TimePoint start;
   ActivityTable table;
   LimitShares shares;
+  LossTable losses;
   uint64_t rulesVersion = 0;  // of the configuration from which `shares` has its rules
 };
 
