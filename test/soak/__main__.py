@@ -23,6 +23,7 @@ from pathlib import Path
 
 from . import ROOT, machine
 from .base import Failure
+from .losses.faults import OUTCOMES, JobFault
 from .plan import COVERING_SEEDS, FAMILIES, KINDS, Plan, allowed_kinds
 from .run import Run
 
@@ -150,10 +151,14 @@ def run_seed(seed, options):
     return counts
 
 
+def print_wrapped(title: str, text: str) -> None:
+    print(textwrap.fill(f"{title}: {text}", 120, subsequent_indent="  ", break_on_hyphens=False))
+
+
 def print_kinds(describe):
     for title, family in FAMILIES.items():
         if text := " ".join(filter(None, map(describe, family.kinds()))):
-            print(textwrap.fill(f"{title}: {text}", 120, subsequent_indent="  ", break_on_hyphens=False))
+            print_wrapped(title, text)
 
 
 def run_seeds(options):
@@ -169,6 +174,8 @@ def run_seeds(options):
     results = {seed: run_seed(seed, options) for seed in seeds}
     counts = sum(filter(None, results.values()), Counter())
     print_kinds(lambda kind: counts[kind.name] and f"{kind.name}={counts[kind.name]}")
+    if any(counts[kind.name] for kind in JobFault.kinds()):
+        print_wrapped("losses", " ".join(f"{name}={counts[name]}" for name in OUTCOMES))
     if failed := [str(seed) for seed, result in results.items() if result is None]:
         raise Failure(f"{len(failed)} of {len(results)} seeds failed: {','.join(failed)}")
     missing = [kind.name for kind in allowed_kinds(options) if not counts[kind.name]]

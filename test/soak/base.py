@@ -25,7 +25,7 @@ class Kind:
     """A client, step, action or fault. The class KillOst has the name kill-ost."""
 
     share = 0.6  # of the seeds that switch it on
-    needs = ()  # "disks", "network", "clocks", "pools", "restic" or "bucket"
+    needs = ()  # "disks", "network", "clocks", "pools", "restic", "jobs", "unmounts" or "bucket"
     osts_min = 1
     mdts_min = 1
     mdss_min = 1

@@ -9,6 +9,7 @@ from .base import Kind
 from .views import LibraryView, MountView, UserView
 
 SMALL_MEMORY_CACHE = "memory_cache=64M,stream_min=1M"
+JOB_MOUNT, RIVAL_MOUNT = "job-mount", "rival-mount"  # Only the faults in losses/ use them.
 
 
 class Client(Kind):

@@ -158,17 +158,25 @@ class Cluster:
             self.stop(name)
         started, ended = self.dir / "run" / name, self.dir / "run" / f"{name}.end"
         if started.exists():  # minicluster would report an unexpected exit.
-            wait_until_none(lambda: not ended.exists() and f"{name} has not ended")
+            self.await_exit(name)
             started.unlink()
             ended.unlink()
 
     @contextlib.contextmanager
-    def frozen(self, name):
-        """No thread of the server runs in this context."""
-        os.kill(pid := self.pid(name), signal.SIGSTOP)
-        wait_until_none(lambda: _has_active_thread(pid) and f"{name} has not stopped")
+    def frozen(self, *names):
+        """No thread of the servers runs in this context."""
+        pids = [self.pid(name) for name in names]
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        wait_until_none(lambda: any(map(_has_active_thread, pids)) and f"{' or '.join(names)} has not stopped")
         yield
-        os.kill(pid, signal.SIGCONT)
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+    def await_exit(self, name: str) -> int:
+        ended = self.dir / "run" / f"{name}.end"
+        wait_until_none(lambda: not ended.exists() and f"{name} has not ended")
+        return int(ended.read_text())
 
     def set_clock(self, name, ahead_seconds):
         with open(os.open(self.dir / f"clock-{name}", os.O_WRONLY | os.O_CREAT), "wb") as clock:

@@ -19,6 +19,7 @@ class Fault(Event):
     share = 0.4
     alone = False  # It starts in a healthy cluster, and no other fault overlaps it.
     destroys_data = False  # of one copy
+    extends_load = False  # by its duration if it is required, so that it displaces no other fault
 
     def claim(self, names):
         return self.run.claim(names, self.random)
@@ -67,7 +68,7 @@ class RestartServer(Outage):
 
 
 class Pause(Fault):
-    """A client pauses for less than its lease, because an eviction loses data."""
+    """A client pauses for less than its lease, because an eviction loses data. losses/ has the longer stall."""
 
     def perform(self):
         with self.claim(self.mounts()) if self.random.random() < 0.2 else self.any_server() as name:

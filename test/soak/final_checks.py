@@ -1,6 +1,7 @@
 """What must hold after the load. The checks run in the order of ALL."""
 
 import json
+import re
 import shutil
 import time
 
@@ -12,6 +13,7 @@ from .clients import Mount
 
 FRESH_MOUNT = "fresh-mount"
 TIME_ERROR_SECONDS_MAX = 60
+EXIT_LOST = 3  # of minicluster
 
 
 def health_recovers(run):
@@ -152,7 +154,15 @@ def no_object_leaks(run):
 
 
 def daemons_shut_down_cleanly(run):
-    run.cluster.shut_down()
+    """A client reports the losses that no call has seen. Only a fault may have caused them."""
+    try:
+        run.cluster.shut_down()
+    except CommandFailed as failure:
+        names = re.findall(r"(\S+): lost before unmount", failure.output)
+        is_excused = all(run.excuses(name, 0) or run.counts["site-power-cut"] for name in names)
+        if failure.status != EXIT_LOST or "dropped at" in failure.output or not is_excused:
+            raise
+        run.say(failure.output)
     for name in run.cluster.mdss:
         for target in run.cluster.targets(name):
             execute("trainfs-mds", "--check", target)

@@ -61,6 +61,18 @@ def end_with_parent(by=signal.SIGKILL):
     libc.prctl(PR_SET_PDEATHSIG, int(by))
 
 
+def fork_and_wait(execs: bool) -> None:
+    """The child closes its copies of all descriptors, at its exec or at its exit."""
+    if (child := os.fork()) == 0:
+        try:
+            if execs:
+                os.execv("/bin/true", ["true"])
+        finally:
+            os._exit(int(execs))
+    if status := os.waitpid(child, 0)[1]:
+        raise Failure(f"a child has ended with the wait status {status}")
+
+
 def isolate(directory):
     """Gives this process its own mounts, network and /run. They vanish with its last descendant."""
     if libc.unshare(CLONE_NEWNS | CLONE_NEWNET):
@@ -93,6 +105,16 @@ def publish_program(name, directory):
     directory.chmod(0o755)
     (directory / name).touch()
     execute("mount", "--no-mtab", "--bind", shutil.which(name), directory / name)
+
+
+def install_unmount_helper(directory: Path) -> None:
+    """Lets umount(8) find it, in this mount namespace only."""
+    helpers = [path for top in _builds() if (path := top / "tools/umount.fuse.trainfs").exists()]
+    if not helpers:
+        raise Failure("tools/umount.fuse.trainfs is not built; run tools/build")
+    directory.mkdir()
+    (directory / helpers[0].name).symlink_to(helpers[0])
+    execute("mount", "--no-mtab", "-t", "overlay", "-o", f"lowerdir={directory}:/sbin", "helpers", "/sbin")
 
 
 def reclaim_memory(pid, directory, anonymous=True):

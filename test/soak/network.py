@@ -1,10 +1,12 @@
 """A network namespace for each server, with partitions between any two nodes."""
 
 import contextlib
+import tempfile
 import threading
 from collections import Counter
+from collections.abc import Iterator
 
-from networks import Networks
+from networks import PORT, Networks
 
 from .base import execute
 
@@ -31,6 +33,22 @@ class Network(Networks):
             for link in links:
                 if not self.drops[link]:
                     self._neighbour("delete", *link)
+
+    @contextlib.contextmanager
+    def without_mdt(self, index: int) -> Iterator[None]:
+        """No packet reaches or leaves any replica of that MDT. The MDSs go on serving the others."""
+        self._mdt_rules("add", index)
+        yield
+        self._mdt_rules("delete", index)
+
+    def _mdt_rules(self, verb: str, index: int) -> None:
+        hosts = [node["host"] for node in self.nodes.values() if node["kind"] == "mds"]
+        ends = [end for host in hosts for end in (f"to {host} dport", f"from {host} sport")]
+        with tempfile.NamedTemporaryFile("w") as batch:
+            batch.writelines(f"rule {verb} ipproto tcp {end} {PORT + index} unreachable\n" for end in ends)
+            batch.flush()
+            for prefix in ([], *(node["run_by"] for node in self.nodes.values())):
+                execute(*prefix, "ip", "-batch", batch.name)
 
     def _neighbour(self, verb, sender, receiver, *more):
         prefix, device = ([], self.bridge) if sender == CLIENTS else (self.nodes[sender]["run_by"], "eth0")

@@ -15,8 +15,10 @@ from . import (  # noqa: F401 (kinds)
 )
 from .actions import Action, Bench, MigrateToPool
 from .base import Failure
+from .caching import changes  # noqa: F401 (kinds)
 from .clients import Client, Mount
 from .faults import Fault, KillManager
+from .losses.faults import LossFault
 from .steps import Step
 
 FAMILIES = {"clients": Client, "steps": Step, "actions": Action, "faults": Fault}
@@ -56,11 +58,13 @@ class Plan:
         # The load goes on until these have completed. Consecutive seeds thus cover all actions and faults.
         self.required = set(options.forced)
         for family in (Fault, Action):
-            if kinds := [kind for kind in plain if issubclass(kind, family)]:
+            if kinds := [kind for kind in plain if issubclass(kind, family) and not issubclass(kind, LossFault)]:
                 turns = min(len(kinds), COVERING_SEEDS)
                 self.required.update(kind for at, kind in enumerate(kinds) if at * turns // len(kinds) == seed % turns)
             if kinds := [kind for kind in allowed if issubclass(kind, family) and kind not in plain]:
                 self.required.add(kinds[seed // 2 % len(kinds)])
+        if kinds := [kind for kind in plain if issubclass(kind, LossFault)]:
+            self.required.add(kinds[(seed + seed // 1000) % len(kinds)])  # Each meets odd and even seeds.
         drawn = self.random("mdts").choice(MDT_COUNTS)
         self.mdts = options.mdts or max([drawn, *(kind.mdts_min for kind in self.required)])
         allowed = [kind for kind in allowed if self.mdts >= kind.mdts_min]

@@ -7,6 +7,7 @@ import os
 import threading
 import time
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 from tree_view import USER
@@ -15,7 +16,8 @@ from . import buckets, final_checks, machine, slots
 from .actions import Action, ClusterAction, FileAction, Incomplete
 from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, timestamp, wait_until_none
 from .bucket_actions import Refresh, Transfer
-from .clients import Client, Mount
+from .caching.warm_tree import WarmTree
+from .clients import JOB_MOUNT, RIVAL_MOUNT, Client, Mount
 from .cluster import RACKS, Cluster
 from .faults import Fault
 from .linked import Linked
@@ -136,9 +138,12 @@ class Run:
         machine.isolate(self.cluster.logs)
         machine.mount_tmpfs(self.dir)
         machine.publish_program("tfs", self.dir / "bin")
+        if self.plan.needs("unmounts"):
+            machine.install_unmount_helper(self.dir / "sbin")
         os.environ.update(TMPDIR=str(self.dir), RESTIC_CACHE_DIR=str(self.dir / "restic-cache"))
         self.cluster.create()
-        self.cluster.mount(self.mounts)
+        for_jobs = [Mount(self.cluster, name) for name in (JOB_MOUNT, RIVAL_MOUNT) if self.plan.needs("jobs")]
+        self.cluster.mount(self.mounts + for_jobs)
         random = self.plan.random("set-up")
         self._configure(random)
         if self.bucket:
@@ -150,7 +155,7 @@ class Run:
         self.dataset = Worker(Dataset("dataset", self))
         writers = itertools.cycle(random.sample(self.mounts, len(self.mounts)))
         users = [Worker(slots.SlotUser(number, next(writers), self)) for number in range(slots.WRITERS)]
-        self.workers = [*self.trees, self.dataset, *users]
+        self.workers = [*self.trees, self.dataset, *users, Worker(WarmTree("warm", self))]
         if self.bucket:
             self.linked = Worker(Linked(self))
             self.workers.append(self.linked)
@@ -172,6 +177,7 @@ class Run:
         top = self.mounts[0].path
         for index, other in enumerate(random.sample(("dataset", slots.DIRECTORY), TREES)):
             execute("tfs", "mkdir", "-i", index % self.plan.mdts, "-m", "777", top / f"tree{index}", top / other)
+        execute("tfs", "mkdir", "-i", self.plan.seed % self.plan.mdts, "-m", "777", top / "warm")
         for name in (f"tree{random.randrange(TREES)}", slots.DIRECTORY):
             layout = random.choice(TREE_LAYOUTS)
             self.say(f"{name} has the layout {layout}")
@@ -274,11 +280,21 @@ class Run:
             elif random.random() < 0.3:
                 kinds.append(random.choice(companions))
             self.disturbed_until = math.inf
-            for thread in [self._spawn(self._occur, each, random.random()) for each in kinds]:
-                thread.join()
+            with self._extending_load(kind):
+                for thread in [self._spawn(self._occur, each, random.random()) for each in kinds]:
+                    thread.join()
             if kind.alone or random.random() < 0.4:
                 self._heal()
         self._heal()
+
+    @contextlib.contextmanager
+    def _extending_load(self, kind: type[Fault]) -> Iterator[None]:
+        left = self.load_ends - time.monotonic()
+        if extends := kind.extends_load and left > 0 and self._is_due(kind):
+            self.load_ends += TIMEOUT_SECONDS  # The actions go on meanwhile.
+        yield
+        if extends:
+            self.load_ends = time.monotonic() + left
 
     def _heal(self):
         if self.disturbed_until == math.inf and not self.errors:

@@ -120,6 +120,13 @@ class ConcurrentReopen(SlotStep):
         user.open()
 
 
+class ConcurrentFork(SlotStep):
+    weight = 0.5
+
+    def perform(self, user: "SlotUser") -> None:
+        user.view.fork(user.random.random() < 0.5)
+
+
 class OverlappingWrite(SlotStep):
     """No model knows which of the writes wins, but all replicas must agree on it."""
 

@@ -144,6 +144,11 @@ class DropPages(TreeStep):
     arguments = ("handle",)
 
 
+class Fork(TreeStep):
+    weight = 0.5
+    arguments = ((True, False),)
+
+
 class Flock(TreeStep):
     arguments = "handle", (fcntl.LOCK_SH, fcntl.LOCK_EX, fcntl.LOCK_UN)
 

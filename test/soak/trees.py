@@ -7,9 +7,11 @@ exactly one correct result.
 import contextlib
 import os
 import shutil
+from collections.abc import Iterable
+from typing import Any
 
 from compared_trees import STALE, short
-from tree_view import Attributes, Refused, want_mdt_for
+from tree_view import RENAME_EXCHANGE, Attributes, Refused, want_mdt_for
 
 from . import manifest, steps
 from .base import Failure
@@ -60,6 +62,7 @@ class Tree(Workload):
         self.inodes = {}  # by the inode number in the model
         self.is_spoiled = False
         self.untouched = []  # the files of a spoiled tree that must still equal the model
+        self.abandoned = set()  # the model's inodes of directories that a client may have held when its session ended
 
     def begin(self):
         super().begin()
@@ -107,20 +110,34 @@ class Tree(Workload):
         return step.weight if self.counts[step.name] else max(step.weight, 20 if type(step) in self.required else 3)
 
     def perform(self, client, call):
+        moved = self._directories(call[1 : 3 if call[3] == RENAME_EXCHANGE else 2]) if call[0] == "rename" else set()
         wanted = self.models[client].do(call)
         refusal = f" -> {wanted.error}" if isinstance(wanted, Refused) else ""
         self.note(f"{client} {call[0]}{short(call[1:])}{refusal}{self._subject(client, call)}")
-        found = self.views[client].do(call)
-        if found == STALE and call[0] == "rename":  # See "Races between clients" in docs/users/posix.md.
-            for path in call[1:3]:
-                self.views[client].do(("lstat", path))
-            found = self.views[client].do(call)
+        found = self._do(client, call)
+        if found == Refused("EIO") and moved & self.abandoned and client not in self.allowed_errors:
+            self.note("-- allowed once: EIO")  # See "Renames by other clients" in docs/design/async-dirops.md.
+            self.abandoned -= moved
+            found = self._do(client, call)
+        elif moved & self.abandoned:  # It can have new ancestors now.
+            self.abandoned |= self._directories(filter(None, map(os.path.dirname, call[1:3])))
         if isinstance(wanted, Attributes) and isinstance(found, Attributes):
             inode = self.inodes.setdefault(wanted.inode, found.inode)
             wanted = wanted._replace(inode=inode, mtime=found.mtime, ctime=found.ctime)
         if found != wanted:
             self._judge(client, call, wanted, found)
         return wanted
+
+    def _do(self, client: str, call: tuple[Any, ...]) -> Any:
+        found = self.views[client].do(call)
+        if found == STALE and call[0] == "rename":  # See "Races between clients" in docs/users/posix.md.
+            for path in call[1:3]:
+                self.views[client].do(("lstat", path))
+            found = self.views[client].do(call)
+        return found
+
+    def _directories(self, paths: Iterable[str]) -> set[int]:
+        return {(self.model / path).lstat().st_ino for path in paths if (self.model / path).is_dir()}
 
     def _subject(self, client, call):
         model = self.models[client]
@@ -212,6 +229,8 @@ class Tree(Workload):
             view.abandon()
             view.end()
         self._connect(self.absent)
+        if self.clients[self.absent].buffers:
+            self.abandoned = self._directories(self._paths())
         super().rejoin()
 
     def describe(self):

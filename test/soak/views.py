@@ -9,6 +9,8 @@ import stat
 import trainfs
 from tree_view import NOTHING_OPEN, Refused, View, attributes, kind, set_range_lock
 
+from . import machine
+
 WRITE_BYTES_MAX = 1536 << 10
 RECORD_BYTES = 16
 RECORDS = b"".join(b"#######@%07x." % offset for offset in range(0, WRITE_BYTES_MAX, RECORD_BYTES))
@@ -21,6 +23,7 @@ def content(tag, length):
 
 class MountView(View):
     content = staticmethod(content)
+    fork = staticmethod(machine.fork_and_wait)
 
     def list_open(self):
         return set(os.listdir(self.top))
