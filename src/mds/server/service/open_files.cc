@@ -36,9 +36,8 @@ kj::Promise<Result<Node>> Operations::open(std::shared_ptr<Session> session, Ope
   auto node = loadNode(*parts_.store.snapshot(), file.inode);
   if (!node) co_return node.error();
   // An orphan belongs to those who had it open when it was unlinked, also if only they knew.
-  if (node->attributes.links == 0 && !session->opens.contains(file.inode) &&
-      !isOrphanOf(*session, file.inode))
-    co_return Errno(ESTALE);
+  // `session->opens` does not show that: the reply to a later recall can list this very open.
+  if (node->attributes.links == 0 && !isOrphanOf(*session, file.inode)) co_return Errno(ESTALE);
   if (!parts_.sessions.opened(*session, file)) co_return Errno(ENFILE);
   if (file.executing && co_await parts_.leases.openers().isWritten(file.inode, session->id))
     co_return Errno(ETXTBSY);
