@@ -165,10 +165,13 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   if (inode.changedAt > askedAt) {
     // Even such a reply has a newer size if it counts more settings. Appends depend on that size.
     if (!node.estimated) striping::takeLaterSize(inode.attributes, node.attributes);
-    if (inode.known) return {inode.present(), !inode.overtaken(), inode.changedAt};
+    // An open of an inode that the client has not seen yet has no other source for the layout.
+    if (!inode.layout) inode.layout = node.layout;
+    // Without a delegation, another client's change may be in this reply and not in the other.
+    if (inode.isCached()) return {inode.present(), !inode.overtaken(), inode.changedAt};
     auto shown = node.attributes;  // it lacks what this client has reported since
     striping::takeLaterSize(shown, inode.attributes);
-    return {inode.withUnreported(shown), false};
+    return {.attributes = inode.withUnreported(shown), .estimated = node.estimated};
   }
   InodeId lentBy = inode.lease;
   const Attributes before = inode.attributes;

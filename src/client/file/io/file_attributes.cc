@@ -50,7 +50,8 @@ void FileAttributes::ask(const InodePtr& inode, bool mayEstimate, uint32_t repor
     }
   }
   // The report could be queued behind an fsync or a flush.
-  if (overtaken && mayEstimate && io_.needsDownOst(*inode)) {
+  const bool skipsReport = overtaken && mayEstimate && io_.needsDownOst(*inode);
+  if (skipsReport) {
     reportsLeft = 0;
   } else if (overtaken) {
     return reports_.report(inode, [=, this, answer = std::move(answer)](Status reported) {
@@ -66,6 +67,7 @@ void FileAttributes::ask(const InodePtr& inode, bool mayEstimate, uint32_t repor
     {
       const MutexLock lock(inode->mutex);
       again = reportsLeft != 0 && inode->overtaken();
+      taken.estimated |= skipsReport && inode->overtaken();
     }
     if (again) return ask(inode, mayEstimate, reportsLeft, answer);
     answer(taken);
