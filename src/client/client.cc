@@ -14,6 +14,7 @@
 #include "client/disk_cache/disk_cache.h"
 #include "client/file/idle_opens.h"
 #include "client/heat/read_heat.h"
+#include "client/invariants.h"
 #include "client/mds/use_chains.h"
 
 namespace trainfs::client {
@@ -462,7 +463,11 @@ void Client::allowCaching() {
 // ---- reports ----
 
 void Client::tick() {
-  for (auto& inode : inodes_.unreported()) files_.reports().reportInPassing(inode);
+  noteBrokenInvariant(*this, brokenInvariant(*this));
+  for (auto& inode : inodes_.unreported()) {
+    noteBrokenInvariant(*this, brokenInvariant(*inode));
+    files_.reports().reportInPassing(inode);
+  }
   accessTimes_.tell();
   inodes_.entries().tick();
   if (onTick_) onTick_();

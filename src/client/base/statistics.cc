@@ -38,6 +38,7 @@ std::string Statistics::text() const {
   appendCounter(text, "mds.connections", mdsConnections);
   appendCounter(text, "mds.recalls", recalls);
   appendCounter(text, "write_behind.lost_changes", lostChanges);
+  appendCounter(text, "invariant_violations", invariantViolations);
   appendCounter(text, "names.all_forgotten", allNamesForgotten);
   appendCounter(text, "names.from_table", namesFromTable);
   appendCounter(text, "lock.waits", lockWaits);

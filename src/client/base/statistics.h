@@ -107,6 +107,7 @@ struct Statistics {
   std::atomic<uint64_t> mdsConnections{0};     // times that a session was opened or resumed
   std::atomic<uint64_t> recalls{0};            // times that the MDS has asked for something back
   std::atomic<uint64_t> lostChanges{0};        // see LossLedger
+  std::atomic<uint64_t> invariantViolations{0};  // see invariants.h
   std::atomic<uint64_t> allNamesForgotten{0};  // times that the kernel had to forget every name
   std::atomic<uint64_t> namesFromTable{0};     // lookups that the entry table has answered
   std::atomic<uint64_t> bytesReadLocally{0};   // of OSTs on this machine, without their OSS

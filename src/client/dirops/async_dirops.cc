@@ -53,6 +53,26 @@ AsyncDirops::AsyncDirops(MdsInbox& inbox, MdsEvents& events, const BatchQueue::L
   for (auto& [id, directory] : directories_) giveBack(id, directory);
 }
 
+std::string_view AsyncDirops::brokenInvariant() {
+  const std::lock_guard lock(mutex_);
+  size_t active = 0;
+  for (const auto& [id, directory] : directories_) {
+    const State state = directory.state;
+    if (state != State::kWatched) ++active;
+    const bool awaitsReply = state == State::kAsked || state == State::kUnwanted;
+    if (state != State::kHeld && directory.asking != awaitsReply)
+      return "the state of a hold shows whether its request is in flight";
+    if (state == State::kHeld && !directory.record && records_ != nullptr && records_->isComplete())
+      return "every hold has a restart record";
+    size_t numbers = 0;
+    for (const NumberGrant& grant : directory.grants) numbers += grant.layouts.size() - grant.used;
+    if (numbers != directory.numbersLeft) return "every unused inode number is counted";
+  }
+  if (active != active_) return "every hold is counted";
+  if (active != 0 && !ticking_) return "an idle hold will be returned";
+  return queue_.brokenInvariant();
+}
+
 // ---- local changes ----
 
 AsyncDirops::Ticket AsyncDirops::ticketFor(InodeId directory, bool allKinds) {
@@ -227,7 +247,9 @@ AsyncDirops::Directory& AsyncDirops::watch(InodeId id) {
 
 void AsyncDirops::noteUse(InodeId id, const Identity* creator) {
   const std::lock_guard lock(mutex_);
-  if (closed_ || (directories_.size() >= kDirectoriesMax && !directories_.contains(id))) return;
+  if (closed_ || queue_.isSuspended() ||
+      (directories_.size() >= kDirectoriesMax && !directories_.contains(id)))
+    return;
   watch(id);
   auto& [askedId, directory] = numbersFor(*directories_.find(id));
   const auto now = Clock::now();
@@ -279,7 +301,7 @@ void AsyncDirops::expectRemoval(InodeId id, InodeId parent) {
 
 // A hold counts until the MDS has its end, so this returns one well before the limit.
 bool AsyncDirops::makeRoomForHold() {
-  if (closed_ || Clock::now() < suspendedUntil_) return false;
+  if (closed_ || queue_.isSuspended() || Clock::now() < suspendedUntil_) return false;
   if (active_ < kHoldsKept) return true;
   Entry* oldest = nullptr;
   for (auto& entry : directories_)

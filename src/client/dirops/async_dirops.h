@@ -50,6 +50,7 @@ class AsyncDirops {
   bool writesBehind() const { return switches_.writesBehind(); }
   bool isOn() const { return switches_.asyncDirops || writesBehind(); }
   BatchQueue& queue() { return queue_; }
+  std::string_view brokenInvariant();  // see client/invariants.h
 
   // Identifies the present hold of a directory; 0: there is none. Take it before reading the caches
   // that a local change relies on.

@@ -155,6 +155,25 @@ std::vector<BatchedChange> BatchQueue::mutations() {
   return changes;
 }
 
+std::string_view BatchQueue::brokenInvariant() {
+  const std::lock_guard lock(mutex_);
+  if (stopped_) return {};
+  for (const auto& [mdt, lane] : lanes_) {
+    const uint64_t notInFlight = lane.settled + lane.waiting.size();
+    if (notInFlight > lane.added || lane.sending != (notInFlight < lane.added))
+      return "each change is waiting, in the one batch in flight, or settled";
+    if (!lane.waiting.empty() && !lane.sending && !lane.posted && !lane.gathering)
+      return "a waiting change will be sent";
+    if (!lane.waiters.empty() &&
+        (lane.waiters.begin()->first <= lane.settled || lane.waiters.rbegin()->first > lane.wanted))
+      return "requests wait only for unsettled changes that do not gather";
+    if (lane.settled == lane.added &&
+        lane.inodes.size() + lane.entries.size() + lane.directories.size() != 0)
+      return "an empty queue holds up no request";
+  }
+  return {};
+}
+
 std::vector<InodeId> BatchQueue::changedDirectories() {
   const std::lock_guard lock(mutex_);
   std::vector<InodeId> ids;

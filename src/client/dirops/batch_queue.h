@@ -69,6 +69,7 @@ class BatchQueue {
   // The changes that applications have made and the MDS has not acknowledged.
   bool hasMutations();
   std::vector<BatchedChange> mutations();
+  std::string_view brokenInvariant();  // see client/invariants.h
   // Those with queued changes, except the ones that a queued change removes.
   std::vector<InodeId> changedDirectories();
   // `answer` may be empty. It gets a node only for a report.

@@ -95,6 +95,10 @@ class MdsInbox {
     std::vector<std::function<void()>> functions;
   };
   Batch take();
+  bool hasWork() {
+    const std::lock_guard lock(mutex_);
+    return awake_;
+  }
   int wakeFd() const { return wakeFd_; }
 
  private:

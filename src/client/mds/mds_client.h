@@ -42,6 +42,7 @@ class Keyring;
 namespace trainfs::client {
 
 class GrantTable;
+class MdsLoop;
 class RecordFile;
 
 struct Identity {
@@ -267,6 +268,8 @@ struct MdsClientOptions {
   bool idles = false;
   // The MDS ends the sessions as soon as this process exits: see SessionLifeline. Not with `records`.
   bool hasLifeline = false;
+  // For a simulator: runs the body of the MDS thread on a loop of its own. Empty: a thread does.
+  std::function<void(std::function<void(MdsLoop&)> body)> startLoop = {};
 };
 
 // Why there is no session yet.

@@ -37,12 +37,12 @@ std::vector<HostPort> parseAddresses(const std::vector<std::string>& addresses) 
 }  // namespace
 
 MdsSessions::MdsSessions(const MdsClientOptions& options, MdsEvents& events, MdsInbox& inbox,
-                         kj::AsyncIoContext& io, MdsSession::FirstSession onFirst,
+                         MdsLoop& loop, MdsSession::FirstSession onFirst,
                          MapFeed::OnMap onMapOfMdt0)
-    : options_(options), events_(events), inbox_(inbox), io_(io) {
+    : options_(options), events_(events), inbox_(inbox), loop_(loop) {
   sessions_[0] = std::make_unique<MdsSession>(0, options.servers, options, events, inbox,
-                                              io.provider->getNetwork(), io.provider->getTimer(),
-                                              std::move(onFirst), connector());
+                                              loop_.network(), loop_.timer(),
+                                              std::move(onFirst), loop_.connector());
   sessions_[0]->onMap([this, onMap = std::move(onMapOfMdt0)](const ClusterMap& map) {
     learn(map.mdts);
     onMap(map);
@@ -61,12 +61,6 @@ void MdsSessions::inheritSessions() {
     events_.sessionInherited(
         mdt, BootClock::time_point(std::chrono::nanoseconds(record->trustedUntilNanoseconds)));
   if (auto first = inherited_.extract(0)) sessions_[0]->inherit(std::move(first.mapped()));
-}
-
-MdsServers::Connect MdsSessions::connector() const {
-  return [&io = io_, keyring = options_.keyring](std::vector<SocketAddress> to) {
-    return auth::connectRpc(io, keyring, std::move(to), auth::PlainPort::kReservedIfPermitted);
-  };
 }
 
 void MdsSessions::learn(const std::vector<MdtAddress>& mdts) {
@@ -106,8 +100,8 @@ MdsSession& MdsSessions::of(uint16_t mdt) {
   auto& session = sessions_[mdt];
   if (session == nullptr) {
     session = std::make_unique<MdsSession>(mdt, servers_[mdt], options_, events_, inbox_,
-                                           io_.provider->getNetwork(), io_.provider->getTimer(),
-                                           MdsSession::FirstSession(), connector());
+                                           loop_.network(), loop_.timer(),
+                                           MdsSession::FirstSession(), loop_.connector());
     session->servers().expectUuid(sessions_[0]->servers().uuid());
     if (auto earlier = inherited_.extract(mdt)) session->inherit(std::move(earlier.mapped()));
   }
@@ -118,8 +112,8 @@ MdsSession& MdsSessions::of(uint16_t mdt) {
 kj::Promise<kj::Own<MdsConnection>> MdsSessions::connectionTo(uint16_t mdt) {
   if (auto session = sessions_.find(mdt); session != sessions_.end())
     co_return co_await session->second->connected();
-  MdsServers servers(mdt, options_.fsname, servers_[mdt], io_.provider->getNetwork(),
-                     io_.provider->getTimer(), options_.keyring, connector());
+  MdsServers servers(mdt, options_.fsname, servers_[mdt], loop_.network(),
+                     loop_.timer(), options_.keyring, loop_.connector());
   servers.expectUuid(uuid());
   for (;;) {
     for (const auto& server : servers.candidates()) {
@@ -168,7 +162,7 @@ kj::Promise<void> MdsSessions::query(ToolQuery query, Answer<std::string> answer
   using Reply = Result<std::string>;
   ++queries_;
   KJ_DEFER(--queries_);
-  auto late = io_.provider->getTimer()
+  auto late = loop_.timer()
                   .afterDelay(query.timeout.count() * kj::MILLISECONDS)
                   .then([] { return Reply(Errno(ETIMEDOUT)); });
   auto reply = ask(query).then([](std::string bytes) { return Reply(std::move(bytes)); },

@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "client/mds/mds_loop.h"
 #include "client/mds/mds_session.h"
 
 namespace trainfs::client {
@@ -13,7 +14,7 @@ namespace trainfs::client {
 class MdsSessions {
  public:
   MdsSessions(const MdsClientOptions& options, MdsEvents& events, MdsInbox& inbox,
-              kj::AsyncIoContext& io, MdsSession::FirstSession onFirst,
+              MdsLoop& loop, MdsSession::FirstSession onFirst,
               MapFeed::OnMap onMapOfMdt0);
 
   void submit(std::unique_ptr<MdsCall> call) { of(call->mdt).submit(std::move(call)); }
@@ -28,7 +29,6 @@ class MdsSessions {
   kj::Promise<void> query(ToolQuery query, Answer<std::string> answer);
 
  private:
-  MdsServers::Connect connector() const;
   kj::Promise<kj::Own<MdsConnection>> connectionTo(uint16_t mdt);
   kj::Promise<std::string> ask(ToolQuery query);
   MdsSession& of(uint16_t mdt);
@@ -39,7 +39,7 @@ class MdsSessions {
   const MdsClientOptions& options_;
   MdsEvents& events_;
   MdsInbox& inbox_;
-  kj::AsyncIoContext& io_;
+  MdsLoop& loop_;
   std::map<uint16_t, std::vector<HostPort>> servers_;  // as MDT0 has told
   std::map<uint16_t, std::unique_ptr<MdsSession>> sessions_;
   std::map<uint16_t, Recorded<MdsSessionRecord>> inherited_;  // until their servers are known

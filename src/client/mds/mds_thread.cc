@@ -1,13 +1,46 @@
 #include "client/mds/mds_thread.h"
 
+#include <kj/async-unix.h>
+
 #include <future>
 
+#include "auth/rpc_stream.h"
 #include "client/mds/mds_question.h"
 
 namespace trainfs::client {
+namespace {
+
+class SystemMdsLoop final : public MdsLoop {
+ public:
+  SystemMdsLoop(std::shared_ptr<auth::Keyring> keyring, const MdsInbox& inbox)
+      : keyring_(std::move(keyring)),
+        wakeUps_(io_.unixEventPort, inbox.wakeFd(), kj::UnixEventPort::FdObserver::OBSERVE_READ) {}
+
+  kj::Timer& timer() override { return io_.provider->getTimer(); }
+  kj::Network& network() override { return io_.provider->getNetwork(); }
+  MdsServers::Connect connector() override {
+    return [this](std::vector<SocketAddress> to) {
+      return auth::connectRpc(io_, keyring_, std::move(to), auth::PlainPort::kReservedIfPermitted);
+    };
+  }
+  kj::Promise<void> whenWoken(MdsInbox&) override { return wakeUps_.whenBecomesReadable(); }
+  void runUntil(kj::Promise<void> end) override { end.wait(io_.waitScope); }
+
+ private:
+  const std::shared_ptr<auth::Keyring> keyring_;
+  kj::AsyncIoContext io_ = kj::setupAsyncIo();
+  kj::UnixEventPort::FdObserver wakeUps_;
+};
+
+}  // namespace
 
 void MdsThread::start(BatchQueue* batches) {
-  thread_ = std::thread([this, batches] { run(batches); });
+  if (options_.startLoop)
+    return options_.startLoop([this, batches](MdsLoop& loop) { run(loop, batches); });
+  thread_ = std::thread([this, batches] {
+    SystemMdsLoop loop(options_.keyring, inbox_);
+    run(loop, batches);
+  });
 }
 
 void MdsThread::later(std::chrono::milliseconds delay, std::function<void()> function) {
@@ -22,6 +55,7 @@ void MdsThread::stop() {
 }
 
 void MdsThread::freeze() {
+  if (options_.startLoop) return;  // the owner of that loop halts it
   std::promise<void> frozen;
   const auto done = frozen.get_future();
   inbox_.post([frozen = std::make_shared<std::promise<void>>(std::move(frozen))] {
@@ -86,22 +120,20 @@ void MdsThread::noteFirst(std::optional<NoSession> failure) {
   changed_.notify_all();
 }
 
-void MdsThread::run(BatchQueue* batches) {
-  auto io = kj::setupAsyncIo();
+void MdsThread::run(MdsLoop& loop, BatchQueue* batches) {
   auto paf = kj::newPromiseAndFulfiller<void>();
   stop_ = kj::mv(paf.fulfiller);
   {
     MdsSessions sessions(
-        options_, events_, inbox_, io, [this](auto failure) { noteFirst(std::move(failure)); },
+        options_, events_, inbox_, loop, [this](auto failure) { noteFirst(std::move(failure)); },
         [this](const ClusterMap& map) { noteParameters(map); });
     sessions_ = &sessions;
-    timer_ = &io.provider->getTimer();
+    timer_ = &loop.timer();
     kj::TaskSet alarms(*this);
     alarms_ = &alarms;
     inheritMutations();
     if (batches != nullptr) resumeBatches(*batches);
-    auto pump = pumpInbox(io.unixEventPort);
-    pump.exclusiveJoin(kj::mv(paf.promise)).wait(io.waitScope);
+    loop.runUntil(pumpInbox(loop).exclusiveJoin(kj::mv(paf.promise)));
     ending_ = nullptr;
     ticking_ = nullptr;
   }
@@ -152,11 +184,9 @@ kj::Promise<void> MdsThread::tick() {
   } while (gathering_.tick());
 }
 
-kj::Promise<void> MdsThread::pumpInbox(kj::UnixEventPort& port) {
-  kj::UnixEventPort::FdObserver observer(port, inbox_.wakeFd(),
-                                         kj::UnixEventPort::FdObserver::OBSERVE_READ);
+kj::Promise<void> MdsThread::pumpInbox(MdsLoop& loop) {
   for (;;) {
-    auto readable = observer.whenBecomesReadable();
+    auto readable = loop.whenWoken(inbox_);
     auto batch = inbox_.take();
     // Calls first: a function that was posted after some may have to wait for them (see end()).
     for (auto& call : batch.calls) sessions_->submit(std::move(call));

@@ -3,8 +3,6 @@
 // thread may call the public methods; MdsClient documents those of the same name.
 #pragma once
 
-#include <kj/async-unix.h>
-
 #include <atomic>
 #include <condition_variable>
 #include <thread>
@@ -40,11 +38,11 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   void later(std::chrono::milliseconds delay, std::function<void()> function);
 
  private:
-  void run(BatchQueue* batches);
+  void run(MdsLoop& loop, BatchQueue* batches);
   void inheritMutations();
   void awaitTruncation(InodeId inode, const std::shared_ptr<void>& held);
   void resumeBatches(BatchQueue& batches);
-  kj::Promise<void> pumpInbox(kj::UnixEventPort& port);
+  kj::Promise<void> pumpInbox(MdsLoop& loop);
   kj::Promise<void> tick();
   void noteFirst(std::optional<NoSession> failure);
   void noteParameters(const ClusterMap& map);
