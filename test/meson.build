@@ -12,11 +12,12 @@ catch2 = declare_dependency(dependencies: dependencies['catch2-with-main'],
 subdir('unit')
 subdir('sim')
 subdir('chain_sim')
+subdir('client_sim')
 subdir('bench')
 subdir('probe')
 subdir('long')
 stepped_clock = shared_library('stepped_clock', 'lib/preload/stepped_clock.cc')
-alias_target('plain_tests', micro, sim, chain_sim, stepped_clock, trainfs_load, trainfs_probe, fill_mdt) # what tools/test runs as it is, not under sanitizers
+alias_target('plain_tests', micro, sim, chain_sim, client_sim, stepped_clock, trainfs_load, trainfs_probe, fill_mdt) # what tools/test runs as it is, not under sanitizers
 if get_option('fuzzers')
   subdir('fuzz')
 endif

@@ -25,6 +25,7 @@ mds::ServerOptions serverOptions(World& world, std::function<Time()> wallClock) 
   options.silenceMax = 20 * kj::SECONDS;
   options.wallClock = std::move(wallClock);
   options.random = [&world] { return world.random.between(0, UINT64_MAX); };
+  world.setup.configure(options);
   return options;
 }
 
@@ -47,6 +48,7 @@ Mds::Mds(World& world, uint16_t mdt, const mds::Members& members, const mds::Mem
   mds::MemStore store;
   auto txn = store.begin();
   mds::format(*txn, "trainfs", mdt, {1, 0});
+  world.setup.format(*txn);
   mds::setMembers(*txn, mds::kFirstPosition.index, mds::encodeMembers(members));
   mds::setPosition(*txn, mds::kFirstPosition);
   txn->commit();
@@ -140,14 +142,18 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> Mds::Listener::accept() {
   co_return kj::mv(stream);
 }
 
+void Mds::accept(kj::Own<kj::AsyncIoStream> stream) {
+  life_->listener.waiting.push_back(kj::mv(stream));
+  life_->listener.come.notify();
+}
+
 kj::Own<kj::AsyncIoStream> Mds::connect(World::Host from) {
   if (!alive()) return {};
   auto way = [this](World::Host sender, World::Host receiver) -> Way {
     return [this, sender, receiver] { return world_.pass(sender, receiver); };
   };
   auto pipe = kj::newTwoWayPipe();
-  life_->listener.waiting.push_back(kj::heap<Stream>(kj::mv(pipe.ends[0]), way(self.id, from)));
-  life_->listener.come.notify();
+  accept(kj::heap<Stream>(kj::mv(pipe.ends[0]), way(self.id, from)));
   return kj::heap<Stream>(kj::mv(pipe.ends[1]), way(from, self.id));
 }
 

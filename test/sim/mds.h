@@ -34,6 +34,7 @@ class Mds final : private mds::ReplicaPeers {
 
   // Null: nobody listens.
   kj::Own<kj::AsyncIoStream> connect(World::Host from);
+  void accept(kj::Own<kj::AsyncIoStream> stream);  // while it is alive
 
   void advance();
   kj::TimePoint nextEvent();  // by the world's clock

@@ -10,12 +10,14 @@ constexpr uint64_t kDelayMicrosecondsMax = 2000;
 
 }  // namespace
 
-World::World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas, bool soundDisks)
-    : scope(scope), random(seed), mdts(mdts), replicas(replicas), soundDisks(soundDisks) {
+World::World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas, bool soundDisks,
+             Setup given)
+    : scope(scope), random(seed), mdts(mdts), replicas(replicas), soundDisks(soundDisks),
+      setup(std::move(given)) {
   for (uint64_t mdt = 0; mdt < mdts; ++mdt) {
     mds::Members members;
     for (uint64_t id = mdt * replicas + 1; id <= (mdt + 1) * replicas; ++id)
-      members.push_back({.id = id, .address = "mds" + std::to_string(id) + ":7171"});
+      members.push_back({.id = id, .address = setup.hostPrefix + std::to_string(id) + ":7171"});
     for (auto& member : members)
       servers.push_back(std::make_unique<Mds>(*this, static_cast<uint16_t>(mdt), members, member));
   }
@@ -38,14 +40,22 @@ Mds& World::anyServer() {
 // From one event to the next, of whichever clock it is.
 void World::advance(kj::Duration duration) {
   for (auto end = timer.now() + duration; timer.now() < end;) {
-    auto next = kj::min(end, timer.now() + kStepMax);
-    KJ_IF_MAYBE (event, timer.nextEvent()) next = kj::min(next, *event);
-    for (auto& server : servers) next = kj::min(next, server->nextEvent());
-    timer.advanceTo(kj::max(next, timer.now() + 10 * kj::MICROSECONDS));
-    for (auto& server : servers) server->advance();
-    scope.poll();
-    for (auto& server : servers) server->copyIfNeeded();
+    const auto next = nextEvent(kj::min(end, timer.now() + kStepMax));
+    advanceTo(kj::max(next, timer.now() + 10 * kj::MICROSECONDS));
   }
+}
+
+kj::TimePoint World::nextEvent(kj::TimePoint latest) {
+  KJ_IF_MAYBE (event, timer.nextEvent()) latest = kj::min(latest, *event);
+  for (auto& server : servers) latest = kj::min(latest, server->nextEvent());
+  return latest;
+}
+
+void World::advanceTo(kj::TimePoint time) {
+  timer.advanceTo(time);
+  for (auto& server : servers) server->advance();
+  scope.poll();
+  for (auto& server : servers) server->copyIfNeeded();
 }
 
 kj::Promise<void> World::pass(Host from, Host to) {

@@ -5,8 +5,10 @@
 #include <kj/async-io.h>
 #include <kj/timer.h>
 
+#include <functional>
 #include <memory>
 #include <set>
+#include <string>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,18 +16,34 @@
 #include "lib/cpp/seed.h"
 #include "mds/base/condition.h"
 
+namespace trainfs::mds {
+class Txn;
+struct ServerOptions;
+}  // namespace trainfs::mds
+
 namespace trainfs::sim {
 
 class Mds;
+
+// What another simulator changes about the servers.
+struct Setup {
+  std::string hostPrefix = "mds";  // the ID of the replica follows
+  std::function<void(mds::Txn&)> format = [](mds::Txn&) {};
+  std::function<void(mds::ServerOptions&)> configure = [](mds::ServerOptions&) {};
+};
 
 class World {
  public:
   using Host = uint64_t;  // servers have the ids of their replicas, clients others
 
-  World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas, bool soundDisks);
+  World(kj::WaitScope& scope, uint64_t seed, uint64_t mdts, uint64_t replicas, bool soundDisks,
+        Setup setup = {});
   ~World();
 
   void advance(kj::Duration duration);
+  // The two halves of one step of that.
+  kj::TimePoint nextEvent(kj::TimePoint latest);
+  void advanceTo(kj::TimePoint time);
   kj::Duration elapsed() const { return timer.now() - kStart; }
 
   // ---- the network ----
@@ -51,6 +69,7 @@ class World {
   test::Random random;
   const uint64_t mdts, replicas;              // of each MDT
   const bool soundDisks;                      // no log rots, and no replica distrusts its disk
+  const Setup setup;
   std::vector<std::unique_ptr<Mds>> servers;  // those of MDT0 first
 
  private:

@@ -1,0 +1,18 @@
+# Real clients and metadata servers under seeded schedules of faults: the short form of `tools/sim clients`.
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+seeded
+sim=$build/test/client_sim/client_sim
+"$sim" --seed "$seed" --seeds "$(by_form 2000 10000)"
+
+# A seed repeats every step and random choice, which the digest covers, and also by itself.
+"$sim" --seed "$seed" --seeds 30 --trace >"$WORK/first"
+"$sim" --seed "$seed" --seeds 30 --trace >"$WORK/second"
+cmp "$WORK/first" "$WORK/second" || fail "seeds do not repeat"
+expect "$(tail -n 1 "$WORK/first")" "$sim" --seed "$seed" --seeds 30
+"$sim" --seed $((seed + 29)) --trace | sed '$d' >"$WORK/alone"
+grep -q unmount "$WORK/alone" || fail "the trace is incomplete"
+sed '$d' "$WORK/first" | tail -n "$(wc -l <"$WORK/alone")" | cmp - "$WORK/alone" || fail "a seed depends on earlier ones"
+
+# The patches of `tools/sim mutants` still apply.
+"$ROOT/test/client_sim/mutants.py" --list >/dev/null
