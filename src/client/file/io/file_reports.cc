@@ -48,7 +48,7 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
                        MdsClient::Urgency urgency, Answer<Done> answer) {
   ReportOp op;
   uint64_t upTo, taken;
-  bool marked;
+  bool marked, hadChanges;
   Misplaced lost;  // buffered writes were lost with a session, so the size is wrong
   {
     const MutexLock lock(inode->mutex);
@@ -57,6 +57,7 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
     op = inode->report();
     if (!inode->held.empty()) lost = inode->held.front().lost;
     upTo = inode->unreported.changes;
+    hadChanges = inode->unreported.any();
     taken = inode->taken.bytes;
   }
   if (measured.usedBytes != 0) op.usedBytes = measured.usedBytes;
@@ -74,7 +75,11 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
       const MutexLock lock(inode->mutex);
       // With a writer it cannot be gone: the MDS does not know of this writer, and will not be
       // told the size.
-      unknown = gone && marked && inode->open.hasWriters();
+      // But that writer may be a new open, after the mark has ended in order: the last report can
+      // overtake an urgent one, and a resumption omits a closed file that has nothing to report.
+      const bool isCovered = inode->unreported.reported >= upTo && (hadChanges || !stillWriting);
+      const bool wasOvertaken = stillWriting && inode->open.told() != OpenState::Told::kMarked;
+      unknown = gone && marked && inode->open.hasWriters() && !isCovered && !wasOvertaken;
       if (unknown) inode->losses.add();
       inode->unreported.noteReported(upTo);
       inode->recordUnreported();
