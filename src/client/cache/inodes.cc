@@ -311,6 +311,8 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   if (recalled) inode.known = inode.kept = false;
   Taken taken{inode.present(), !recalled && !inode.overtaken(), inode.changedAt};
   bool unkept = (recalled || node.lease == kNoInode) && inode.isLent();
+  // A recall of the directory will no longer find it, even if a later reply had the delegation.
+  if (unkept) inode.kept = false;
   if (unkept) delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
   lock.unlock();
   if (unkept) unkept_(inode.id);

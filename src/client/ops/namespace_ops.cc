@@ -159,6 +159,8 @@ void withOpenInodes(Client& client, InodeId parent, const std::string& name,
 
 void updateCachesAfterUnlink(Client& client, const Outcome& outcome, Instant askedAt) {
   client.inodes().forgetRemoved(outcome.removed);
+  // Only the first reply says which inode is gone.
+  if (outcome.resent && outcome.removed == kNoInode && !outcome.node) client.inodes().forgetAll();
   if (!outcome.node) return;
   auto inode = client.inodes().find(outcome.node->attributes.inode);
   if (!inode) return;
