@@ -43,9 +43,7 @@ def build_mutant(mutant: Mutant, build: Path, work: Path) -> Path:
     command = shlex.split(next(u["command"] for u in units if u["output"].startswith(TARGET)))
     compiler = command[: command.index("-MD")]
     subprocess.run([*compiler, "-O0", "-g0", "-w", "-c", source, "-o", unit], cwd=build, check=True)
-    link = shlex.split(
-        subprocess.check_output(["ninja", "-t", "commands", "-s", TARGET], cwd=build, text=True)
-    )
+    link = shlex.split(subprocess.check_output(["ninja", "-t", "commands", "-s", TARGET], cwd=build, text=True))
     output = link.index("-o") + 1
     link[output : output + 1] = [str(program), str(unit), "-Wl,--strip-debug"]
     subprocess.run(link, cwd=build, check=True)

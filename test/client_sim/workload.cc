@@ -157,7 +157,7 @@ class Workload::Witness {
     if (inode == kNoInode) return;
     inodes_.push_back(inode);
     if (isDirectory(name)) {
-      process_->lookup(names_.emplace_back(Name{inode, anyName('f', 2)}));
+      if (chance(60)) process_->lookup(names_.emplace_back(Name{inode, anyName('f', 2)}));
     } else if (Handle* handle = chance(50) ? process_->open(inode, O_RDONLY) : nullptr) {
       process_->read(*handles_.emplace_back(handle));
     }
@@ -211,6 +211,7 @@ void Workload::changeEntry(Process& process, const Name& name, const Name& other
     process.rename(name, other, chance(20));
   else if (const InodeId inode = find(process, name); inode != kNoInode)
     process.link(inode, other);
+  if (chance(30)) writeFile(process, other, 1);  // another delegation covers its pages now
 }
 
 // Several nodes do this to one file at the same time.
@@ -236,8 +237,14 @@ void Workload::changeDirectory(Process& process, const Name& name) {
   const InodeId directory = find(process, name);
   if (directory == kNoInode) return;
   const Witness witness(*this, process, {name});
-  if (mdts_ > 1 && chance(40))
-    return process.setDirStripe(directory, std::array{"0 1", "1 0", "0", "1"}.at(below(4)));
+  if (mdts_ > 1 && chance(50)) {
+    process.setDirStripe(directory, std::array{"0 1", "1 0", "0", "1"}.at(below(4)));
+    const Name file{directory, anyName('f', 2)};
+    if (const Claim claim(*this, file); claim) writeFile(process, file, 0);
+    if (chance(60)) return;
+    const Witness second(*this, process, {name});
+    return changeAttribute(process, directory);
+  }
   if (chance(10)) return process.setStripe(directory, chance(50));
   if (chance(25)) return process.syncDirectory(directory);
   changeAttribute(process, directory);

@@ -61,7 +61,7 @@ Mds::~Mds() {
 }
 
 Mds::Life::Life(Mds& mds)
-    : timer(mds.clock_.now()),
+    : timer(mds.timers_.emplace_back(mds.clock_.now())),
       precise(timer, mds.clock_),
       network{.timer = precise,
               .connect = [&mds](const std::string& address) { return mds.connectTo(address); }},

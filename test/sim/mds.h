@@ -65,7 +65,7 @@ class Mds final : private mds::ReplicaPeers {
   struct Life final : kj::TaskSet::ErrorHandler {
     explicit Life(Mds& mds);
     void taskFailed(kj::Exception&& exception) override;
-    kj::TimerImpl timer;
+    kj::TimerImpl& timer;
     mds::PreciseTimer precise;
     const mds::Network network;
     DiskStorage storage;
@@ -85,6 +85,8 @@ class Mds final : private mds::ReplicaPeers {
   Clock clock_;
   int64_t wallSeconds_ = 0;                           // ahead of the world
   std::map<World::Host, kj::TimePoint> lastArrival_;  // of letters, which come in order
+  // One for each life. Calls that a killed server has left end later, and still have timeouts.
+  std::deque<kj::TimerImpl> timers_;
   std::unique_ptr<Life> life_;
 };
 

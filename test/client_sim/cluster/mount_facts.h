@@ -28,6 +28,8 @@ struct MountFacts {
   Moment troubleAt = 0;  // the last eviction or refused write; kNever after a power cut
   Moment crashedAt = 0;
   bool hasRestarted = false;
+  // When the mount's last unlink or rename of the inode returned; kNever if it may be in flight.
+  std::map<InodeId, Moment> movedAt = {};
   Cuts mdtCuts = {};
   Duration ostsCutUntil{};
   Duration lastArrival{};  // of the requests to OSTs

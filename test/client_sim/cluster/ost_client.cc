@@ -47,7 +47,10 @@ class OstClient final : public DataClient {
   void withdraw() override {}  // each request notices that at its next attempt
 
   void read(std::vector<ReadPiece> pieces, Completion done, Unwanted unwanted) override {
-    const ReadPiece piece = onlyPiece(pieces);
+    const ReadPiece piece = pieces.back();
+    pieces.pop_back();
+    if (!pieces.empty())  // of several small files
+      done = [=, this](Status status) { status ? read(pieces, done, unwanted) : done(status); };
     const auto serve = [piece](Ost& ost) {
       std::ranges::fill(piece.data, std::byte{0});
       const auto found = ost.objects.find(piece.extent.object);

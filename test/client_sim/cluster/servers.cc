@@ -2,6 +2,7 @@
 
 #include "client_sim/base/link.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
 #include "mds/state/settings/cluster_config.h"
@@ -108,7 +109,14 @@ Result<Attributes> Servers::attributes(InodeId inode) {
   if (server == nullptr) return Errno(EAGAIN);
   const auto node = mds::loadNode(*server->store().snapshot(), inode);
   if (!node) return node.error();
-  return node->attributes;
+  Attributes stored = node->attributes;
+  for (const DirectoryStripe& stripe : node->stripes) {
+    sim::Mds* other = leader(stripe.mdt);
+    if (other == nullptr) continue;
+    if (const auto copy = mds::findInode(*other->store().snapshot(), inode))
+      stored.ctime = std::max(stored.ctime, copy->attributes.ctime);
+  }
+  return stored;
 }
 
 bool Servers::isRemoved(InodeId inode) {

@@ -35,11 +35,26 @@ Process::~Process() {
   --node().users;
 }
 
+// A known gap: an unlink or rename can take an inode out of the delegation under which this node
+// caches it. Until the reply arrives, the changes of other nodes then recall nothing.
+int Process::whileMoving(std::array<InodeId, 2> inodes, const std::function<int()>& call) {
+  auto& movedAt = node().facts().movedAt;
+  for (const InodeId inode : inodes) movedAt[inode] = kNever;
+  const int error = call();
+  for (const InodeId inode : inodes) movedAt[inode] = error == EINTR ? kNever : moment();
+  return error;
+}
+
+bool Process::isMoving(const Call& call, InodeId inode) {
+  return node().facts().movedAt[inode] > call.begunAt;
+}
+
 // ---- reading metadata ----
 
 // Other clients can remove the open files of an evicted one.
 void Process::observe(const Call& call, const Fact& fact, uint64_t value) {
   if (node().facts().mayHaveLost(0) && node().facts().cluster.servers.isRemoved(fact.inode)) return;
+  if (fact.kind != Fact::kEntry && isMoving(call, fact.inode)) return;
   model_.observe(caller_, fact, value, call.begunAt);
 }
 
@@ -66,7 +81,7 @@ void Process::stat(InodeId inode) {
   Call call(*this, "stat", {inode});
   Attributes attributes;
   if (!call.end(vfs::stat(caller_, inode, attributes)) || attributes.links == 0) return;
-  model_.observeTimes(attributes, call.begunAt);
+  if (!isMoving(call, inode)) model_.observeTimes(attributes, call.begunAt);
   observe(call, {inode, Fact::kOwner}, attributes.uid);
   if (!S_ISLNK(attributes.mode)) observe(call, {inode, Fact::kMode}, attributes.mode & 077);
   if (S_ISREG(attributes.mode)) observeSize(call, inode, attributes.sizeBytes);
@@ -139,6 +154,7 @@ void Process::link(InodeId inode, const Name& name) {
   const int error = vfs::link(caller_, inode, name);
   call.end(error, {EEXIST});
   endCreation(call, entry, inode, error);
+  call.mayReport(Row::kChange, model_.changesAround(inode));
   call.buildsOn(Row::kRename, [&](const Change& change) { return change.fact.inode == inode; });
 }
 
@@ -146,8 +162,11 @@ bool Process::remove(const Name& name, InodeId inode, bool isDirectory) {
   Call call(*this, isDirectory ? Counted("rmdir") : Counted("unlink"), {name.directory, inode},
             name.name);
   call.change(Fact::of(name), 0);
-  const int error = vfs::remove(caller_, name, inode, isDirectory);
-  call.end(error, {ENOENT, ENOTEMPTY}, Call::Return::kMaybeQueued);
+  const int error =
+      whileMoving({inode}, [&] { return vfs::remove(caller_, name, inode, isDirectory); });
+  const bool isKnown =
+      model_.possibleValues(Fact::of(name), call.begunAt, caller_.pid) == std::vector{inode.value};
+  call.end(error, {ENOENT, ENOTEMPTY, isKnown ? ENOENT : ESTALE}, Call::Return::kMaybeQueued);
   if (error == 0 || error == ENOENT) observe(call, Fact::of(name), error == 0 ? kSomeValue : 0);
   if (error == ENOTEMPTY && model_.isCertainlyEmpty(inode, call.begunAt))
     fail("no cause: rmdir fails with ENOTEMPTY, inode %lx", inode.value);
@@ -168,7 +187,9 @@ bool Process::rename(const Name& from, const Name& to, bool exchanges) {
             {from.directory, to.directory, *replaced, moved}, from.name + " to " + to.name);
   Change& source = call.change(Fact::of(from), kSomeValue);
   Change& target = call.change(Fact::of(to), kSomeValue);
-  const int error = vfs::rename(caller_, {from, to}, {moved, *replaced}, exchanges);
+  const int error = whileMoving({moved, *replaced}, [&] {
+    return vfs::rename(caller_, {from, to}, {moved, *replaced}, exchanges);
+  });
   const bool isKnown =
       model_.possibleValues(source.fact, call.begunAt, caller_.pid) == std::vector{moved.value} &&
       model_.possibleValues(target.fact, call.begunAt, caller_.pid) == std::vector{replaced->value};

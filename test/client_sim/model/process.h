@@ -55,6 +55,8 @@ class Process {
  private:
   class Call;
 
+  int whileMoving(std::array<InodeId, 2> inodes, const std::function<int()>& call);
+  bool isMoving(const Call& call, InodeId inode);
   void observe(const Call& call, const Fact& fact, uint64_t value);
   void observeSize(const Call& call, InodeId inode, uint64_t sizeBytes);
   void endCreation(Call& call, Change& entry, InodeId made, int error);

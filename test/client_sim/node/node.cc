@@ -24,6 +24,7 @@ void Node::startDaemon(Daemon* predecessor) {
       &Daemon::create(*facts_, machine, mode_, predecessor, [this] { kernel_->checkClient(); });
   daemon_->client().lostChanges().setProcessList(
       [this] { return std::vector(processes.begin(), processes.end()); });
+  if (chance(25)) daemon_->client().readAhead().setWindow(4 * kMiB, kGiB);
   kernel_->attach(*daemon_);
 }
 
