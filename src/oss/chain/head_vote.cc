@@ -50,7 +50,7 @@ struct Head::Vote {
   uint64_t syncedBlocks = 0;
   uint64_t taken = 0, undecided = 0;  // blocks
   bool tied = false;
-  int error = 0;  // why the head could not read or write its own copy
+  int error = 0;  // why the head could not read, write or complete its own copy
   // The current window.
   uint64_t firstBlock = 0;
   PeerReply own;
@@ -168,7 +168,8 @@ Task<> Head::restoreEnd(Vote& vote, const BlockSet& unproven) {
     bool isTaken = false;
     for (const Ballot& witness : witnesses)
       if (!isTaken) isTaken = co_await takeBlock(vote, block, witness.position, own->sizeBytes);
-    if (!isTaken) co_return;
+    // With its own size the head would cut the witnesses, which have the blocks after this one.
+    if (!isTaken) vote.error = EIO;
     ++block;
   }
 }

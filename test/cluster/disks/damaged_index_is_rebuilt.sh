@@ -45,3 +45,16 @@ minicluster start ost0
 all_reads_back
 until_true 60 "$tfs" scrub start --wait "$mnt"
 for replica in "${replicas[@]}"; do until_true 60 cmp -s "$replica" "$WORK/model/synced"; done
+
+echo "-- the same, if the other copy cannot deliver one block of the missing end"
+create 2 rotten
+dd if="$WORK/model/rotten" of="$mnt/rotten" bs=64K count=1 oflag=direct conv=notrunc status=none
+cut_copy=$(replicas_of "$mnt/rotten" ost0) other_copy=$(replicas_of "$mnt/rotten" 'ost[12]')
+minicluster kill ost0
+truncate -s 64K "$cut_copy"
+flip_bit "$other_copy" 70000
+minicluster start ost0
+fails_with "Input/output error" dd if="$mnt/rotten" of=/dev/null bs=1M iflag=direct
+cmp -i 128K "$other_copy" "$WORK/model/rotten"
+rm "$mnt/rotten"
+until_true 60 test ! -e "$other_copy"
