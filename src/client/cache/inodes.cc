@@ -165,6 +165,7 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   if (inode.changedAt > askedAt) {
     // Even such a reply has a newer size if it counts more settings. Appends depend on that size.
     if (!node.estimated) striping::takeLaterSize(inode.attributes, node.attributes);
+    inode.resizedAt = tick();
     // An open of an inode that the client has not seen yet has no other source for the layout.
     if (!inode.layout) inode.layout = node.layout;
     // Without a delegation, another client's change may be in this reply and not in the other.
@@ -265,7 +266,7 @@ void Inodes::takeWhole(InodeId directory, const DirPage& page, Instant askedAt) 
 // Reads and writes in flight go on with the size and layout that they know.
 Inodes::Taken Inodes::adoptEstimate(Inode& inode, const Node& node) {
   auto shown = node.attributes;
-  if (shown.settings == inode.attributes.settings) striping::takeLaterSize(shown, inode.attributes);
+  striping::takeLaterSize(shown, inode.attributes);
   // Only the objects show whether this client's writes came after a truncation. The kernel would
   // drop its pages beyond a smaller size.
   shown.sizeBytes = std::max(shown.sizeBytes, inode.unreported.endBytes);

@@ -66,7 +66,7 @@ LossLedger::Site& LossLedger::renew(InodeId id, Part part) {
   if (site.isReported) site.logged = Logged::kNot;
   site.parts |= part;
   site.seconds = secondsSinceBoot();
-  site.location = {};
+  site.location.source = std::min(site.location.source, LocationSource::kLastSeen);
   site.refusedAt = kNoInode;
   site.isReported = false;
   site.toldProcesses.clear();
@@ -104,11 +104,11 @@ void LossLedger::makeRoom() {
   if (size_ + 2 <= kLossesMax) return;
   std::vector<std::tuple<bool, int64_t, InodeId>> order;
   for (const auto& [id, site] : sites_)
-    if (id != kAnywhere) order.emplace_back(!site.isReported, site.seconds, id);
+    if (id != kAnywhere) order.emplace_back(!site.isSettled(), site.seconds, id);
   std::ranges::sort(order);
-  for (const auto& [isUnreported, seconds, id] : order) {
+  for (const auto& [isUnsettled, seconds, id] : order) {
     if (size_ <= kLossesMax / 4 * 3) return;
-    if (isUnreported) renew(kAnywhere, kData);
+    if (isUnsettled) renew(kAnywhere, kData);
     erase(id);
   }
 }
@@ -197,6 +197,35 @@ std::vector<std::string> LossLedger::takeUnreported() {
   return lines;
 }
 
+void LossLedger::noteRefusedTarget(int process, EntryName target, bool wasLink) {
+  constexpr size_t kTargetsMax = 1024;
+  const MutexLock lock(mutex_);
+  if (refusedTargets_.size() == kTargetsMax) refusedTargets_.erase(refusedTargets_.begin());
+  refusedTargets_[process] = {target.directory, std::string(target.name), wasLink,
+                              secondsSinceBoot()};
+}
+
+std::optional<LossLedger::RefusedTarget> LossLedger::refusedTargetOf(int process) const {
+  constexpr int64_t kFallbackSeconds = 10;
+  const MutexLock lock(mutex_);
+  const auto found = refusedTargets_.find(process);
+  if (found == refusedTargets_.end() ||
+      secondsSinceBoot() - found->second.seconds > kFallbackSeconds)
+    return std::nullopt;
+  return found->second;
+}
+
+void LossLedger::dropRefusedTarget(int process) {
+  const MutexLock lock(mutex_);
+  refusedTargets_.erase(process);
+}
+
+bool LossLedger::isDue(InodeId inode, CallingProcess caller) const {
+  const MutexLock lock(mutex_);
+  const auto found = sites_.find(inode);
+  return found != sites_.end() && found->second.isDueTo(caller);
+}
+
 bool LossLedger::hasEntriesIn(InodeId directory) const {
   const MutexLock lock(mutex_);
   const auto [first, end] = directory == kNoInode ? std::pair(sites_.begin(), sites_.end())
@@ -279,6 +308,15 @@ void LossLedger::noteRemoved(InodeId inode) {
   erase(inode);
 }
 
+void LossLedger::expire() {
+  const MutexLock lock(mutex_);
+  const int64_t oldest = secondsSinceBoot() - std::chrono::seconds(kWitnessTime).count();
+  std::vector<InodeId> expired;
+  for (const auto& [id, site] : sites_)
+    if (site.isSettled() && site.seconds < oldest) expired.push_back(id);
+  for (const InodeId id : expired) erase(id);
+}
+
 // ---- locations ----
 
 std::vector<InodeId> LossLedger::unlocated(size_t most, std::optional<LocationSource> only) const {
@@ -297,7 +335,8 @@ std::vector<InodeId> LossLedger::guarding(InodeId directory, size_t most) const 
   std::vector<InodeId> ids;
   for (const bool isBelow : {true, false})
     for (const auto& [id, site] : sites_)
-      if (ids.size() < most && id != kAnywhere && site.isIncomplete() && site.refusedAt != id &&
+      if (ids.size() < most && id != kAnywhere && site.isIncomplete() &&
+          (isBelow || site.refusedAt == kNoInode) &&
           site.location.source != LocationSource::kGone && guards(id, site, directory) == isBelow)
         ids.push_back(id);
   return ids;

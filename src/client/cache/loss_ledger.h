@@ -77,9 +77,23 @@ class LossLedger {
   // An unmount: describes the losses for which no call has failed.
   std::vector<std::string> takeUnreported();
 
+  // Programs answer a failed rename with a copy, and a failed link with a rename. So the ledger
+  // remembers the new name of each process's last such call for a few seconds.
+  struct RefusedTarget {
+    InodeId directory;
+    std::string name;
+    bool wasLink = false;
+    int64_t seconds = 0;
+  };
+  void noteRefusedTarget(int process, EntryName target, bool wasLink);
+  std::optional<RefusedTarget> refusedTargetOf(int process) const;
+  void dropRefusedTarget(int process);
+
+  // A change in the inode or its fsync may have to fail.
+  bool isDue(InodeId inode, CallingProcess caller) const;
   // kNoInode stands for any directory.
   bool hasEntriesIn(InodeId directory) const;
-  // A handle's fsync or close has failed for the inode.
+  // A handle's fsync has failed for the inode.
   void noteReported(InodeId inode);
 
   // ---- Later changes that replace lost ones. `before` is count() when the change began. ----
@@ -88,6 +102,8 @@ class LossLedger {
   void noteEntryChanged(EntryName entry, InodeId directory, uint64_t before);
   void noteEmptied(InodeId file);
   void noteRemoved(InodeId inode);
+  // Drops the losses that are older than kWitnessTime, and that all calls have reported.
+  void expire();
 
   // ---- where the losses are ----
 
@@ -124,6 +140,7 @@ class LossLedger {
 
     bool hasOwnLoss() const { return (parts & (kData | kAttributes)) != 0; }
     bool isIncomplete() const { return hasOwnLoss() || !entries.empty(); }
+    bool isSettled() const { return isReported && (refusedAt != kNoInode || !isIncomplete()); }
     bool isWitness(int process) const;
     bool isDueTo(CallingProcess caller) const;
   };
@@ -152,6 +169,7 @@ class LossLedger {
   std::map<InodeId, Site> sites_ GUARDED_BY(mutex_);
   // The entry of each inode that a lost change has made.
   std::map<InodeId, std::pair<InodeId, std::string>> origins_ GUARDED_BY(mutex_);
+  std::map<int, RefusedTarget> refusedTargets_ GUARDED_BY(mutex_);
 };
 
 }  // namespace trainfs::client

@@ -52,14 +52,15 @@ class Losses {
     if (*mark == count_) return Done{};
     *mark = count_;
     noteTold();
+    if (ledger_ != nullptr) ledger_->noteReported(inode_);
     return why_;
   }
   uint64_t count() const { return count_; }
   Status since(uint64_t count) const { return count < count_ ? Status(why_) : Status(Done{}); }
+  // By a close. Programs often ignore its result, so the ledger keeps the error.
   void noteTold() {
     told_ = true;
     record();
-    if (ledger_ != nullptr) ledger_->noteReported(inode_);
   }
 
  private:

@@ -9,7 +9,10 @@
 namespace trainfs::client {
 
 LostChanges::LostChanges(MdsClient& mds, Inodes& inodes, Alarms& alarms, Statistics& statistics)
-    : ledger_(inodes.lossLedger()), alarms_(alarms), locator_(mds, inodes, alarms) {
+    : inodes_(inodes),
+      ledger_(inodes.lossLedger()),
+      alarms_(alarms),
+      locator_(mds, inodes, alarms) {
   ledger_.onLoss([this, &statistics] {
     ++statistics.lostChanges;
     locateSoon();
@@ -45,6 +48,9 @@ void LostChanges::locateAll(std::vector<InodeId> inodes, std::function<void()> n
   });
   for (const InodeId inode : some)
     locator_.locate(inode, [this, inode, waiter](Location location) {
+      // A file from O_TMPFILE can still get a name.
+      if (location.source == Location::Source::kGone && inodes_.isOpen(inode))
+        location.source = Location::Source::kLastSeen;
       ledger_.setLocation(inode, std::move(location));
     });
 }
@@ -71,7 +77,9 @@ void LostChanges::locateSoon() {
 }
 
 void LostChanges::tick() {
-  if (!ledger_.isEmpty() && !ledger_.unlocated(1).empty()) locateSoon();
+  if (ledger_.isEmpty()) return;
+  ledger_.expire();
+  if (!ledger_.unlocated(1).empty()) locateSoon();
 }
 
 void LostChanges::log() {

@@ -35,7 +35,7 @@ class LostChanges {
   // reply. Those that it has below `directory` are checked first, because others may have moved
   // them.
   void locate(InodeId directory, std::function<void()> next);
-  // Asks again for the locations that are missing.
+  // Asks again for the locations that are missing, and drops old losses.
   void tick();
 
   // For `tfs health`.
@@ -51,6 +51,7 @@ class LostChanges {
   void locateSoon();
   void log();
 
+  Inodes& inodes_;
   LossLedger& ledger_;
   Alarms& alarms_;
   InodeLocator locator_;

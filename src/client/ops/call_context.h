@@ -40,6 +40,8 @@ class CallContext {
   virtual int processId() const { return 0; }
   virtual int processGroup() const { return 0; }
   CallingProcess process() const { return {processId(), processGroup()}; }
+  // Like hasGivenUp(), but slow and exact.
+  virtual bool isKilled() const { return hasGivenUp(); }
   // False for the close that the kernel makes when a process exits or executes a program.
   virtual bool seesResult() const { return !hasGivenUp(); }
 

@@ -102,7 +102,7 @@ void sendAfterQueue(StartedMutation mutation) {
 void carryOut(StartedMutation mutation, const InDoubt& inDoubt) {
   auto& client = mutation.call->client();
   auto directories = directoriesOf(mutation.op);
-  if (const Status whole = checkChangeIn(*mutation.call, directories); !whole)
+  if (const Status whole = checkMutation(*mutation.call, mutation.op, directories); !whole)
     return mutation.answer(whole.error());
   const Instant askedAt = client.inodes().now();
   auto local = LocalChange::plan(client, mutation.identity, mutation.op);

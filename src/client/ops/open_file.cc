@@ -66,10 +66,9 @@ void hintDataOnMdt(Client& client, Inode& inode) {
   if (directory != kNoInode) client.namesAhead().openedOnMdt(directory);
 }
 
-// A lock file that was lost may have protected the file.
 Status admitWriter(CallContext& call, Inode& inode, int flags) {
   if (!mayOpenToWrite(flagsOf(inode), flags)) return Errno(protectionError(flagsOf(inode)));
-  return checkChangeIn(call, {call.client().inodes().parentOf(inode.id)});
+  return checkOpenForWriting(call, inode.id);
 }
 
 // ---- close ----

@@ -12,6 +12,7 @@
 #include "client/activity/activity_meter.h"
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
+#include "fuse_client/handlers/interrupt_watch.h"
 #include "fuse_client/kernel/listing_lease.h"
 #include "fuse_client/kernel/receive_loop.h"
 #include "fuse_client/kernel/thread_progress.h"
@@ -249,8 +250,12 @@ int Request::processGroup() const {
   return caller_ == 0 ? 0 : std::max(getpgid(caller_), 0);
 }
 
+bool Request::isKilled() const {
+  return answered() || callerState(caller_).killed;
+}
+
 bool Request::seesResult() const {
-  return !answered() && closeCauseOf(caller_) == CloseCause::kCall;
+  return !isKilled() && closeCauseOf(caller_) == CloseCause::kCall;
 }
 
 bool Request::isLastAttempt() {

@@ -1,6 +1,7 @@
 #include "fuse_client/kernel/thread_progress.h"
 
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <array>
@@ -102,14 +103,18 @@ std::vector<int> listProcesses() {
   return processes;
 }
 
-// The kernel closes files after it has taken the address space away at an exit, and before it maps
-// the new program at an exec. /proc/PID/stat would wait for the end of that exec.
+// At an exit the address space has gone already. At an exec, older kernels have an empty new one,
+// and hold a lock for which reading `syscall` would wait. Linux 7.3 flushes before both.
 CloseCause closeCauseOf(int thread) {
   const auto text = startOfProcFile(thread, "statm");
   std::istringstream fields(text ? *text : "");
   uint64_t pages = 0, resident = 0, shared = 0, code = 0;
-  if (!(fields >> pages >> resident >> shared >> code) || code != 0) return CloseCause::kCall;
-  return pages == 0 ? CloseCause::kExit : CloseCause::kExec;
+  if (!(fields >> pages >> resident >> shared >> code)) return CloseCause::kCall;
+  if (code == 0) return pages == 0 ? CloseCause::kExit : CloseCause::kExec;
+  const auto call = startOfProcFile(thread, "syscall");
+  int number = -1;
+  if (call) std::from_chars(call->data(), call->data() + call->size(), number);
+  return number == SYS_execve || number == SYS_execveat ? CloseCause::kExec : CloseCause::kCall;
 }
 
 std::string whyNoThreadProgress() {

@@ -37,6 +37,20 @@ void noteToldWriting(Inode& inode) {
   inode.open.raiseTo(OpenState::Told::kWriting);
 }
 
+TEST_CASE("of two replies that were in flight together, the later size stays", "[client]") {
+  Inodes inodes;
+  const auto inode = inodes.obtain(kFile);
+  const auto take = [&](uint64_t sizeBytes, Instant askedAt) {
+    Node node = fileNode(sizeBytes);
+    node.lease = kNoInode;
+    return inodes.take(*inode, node, askedAt).attributes.sizeBytes;
+  };
+  const Instant together = inodes.now();
+  CHECK(take(200, together) == 200);
+  CHECK(take(100, together) == 200);
+  CHECK(take(150, inodes.now()) == 150);  // an OST has lost data
+}
+
 TEST_CASE("an answer that a change has overtaken is not taken over", "[client]") {
   Inodes inodes;
   auto inode = inodes.obtain(kFile);

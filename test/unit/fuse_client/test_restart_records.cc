@@ -9,6 +9,7 @@
 #include <map>
 #include <sstream>
 
+#include "client/cache/loss_ledger.h"
 #include "client/file/held_locks.h"
 #include "client/records/records.h"
 #include "fuse_client/restart/channel.h"
@@ -66,9 +67,11 @@ const std::vector<SampleRecord> kSampleVersion1 = {
      "2100000000000000 921000000101"},
 };
 
-std::string sampleRecordFile() {
+std::string sampleRecordFile(char version = 1,
+                             const std::vector<SampleRecord>& samples = kSampleVersion1) {
   std::string file("tfsrcrds\1\0\0\0\4\0\0\0", 16);
-  for (const auto& [kind, bytes, hex] : kSampleVersion1) {
+  file[8] = version;
+  for (const auto& [kind, bytes, hex] : samples) {
     const size_t chunk = (file.size() + RecordFile::kChunkBytes - 1) / RecordFile::kChunkBytes *
                          RecordFile::kChunkBytes;
     file.resize(chunk + RecordFile::kChunkBytes);
@@ -87,6 +90,26 @@ T onlyRecord(RecordFile& file) {
   const auto records = file.take<T>();
   REQUIRE(records.size() == 1);
   return *records.front();
+}
+
+TEST_CASE("the lost changes in records of version 3 are read", "[restart]") {
+  // A directory, its entry "lock", and a file whose rename has failed. Never change them.
+  const std::vector<SampleRecord> sample = {
+      {15, 288, "0a00000000000000 0000000000000000 6400000000000000 04000000"},
+      {15, 288, "0a00000000000000 0b00000000000000 0000000000000000 04000004 6c6f636b"},
+      {15, 288, "0c00000000000000 0c00000000000000 6400000000000000 01010000"}};
+  auto file = RecordFile::open(memoryFileWith(sampleRecordFile(3, sample)));
+  for (int restart = 0; restart < 2; ++restart) {
+    file->load();
+    const auto present = std::move(file);
+    LossLedger ledger(present.get());
+    ledger.inherit(nullptr);
+    file = afterCrash(*present);
+    CHECK(ledger.takeUnreported() == std::vector<std::string>{"<inode 0xa>/lock (creation)"});
+    CHECK(ledger.refusesMoveOf({{10}, "lock"}));
+    CHECK(ledger.refusesMoveOf({10}, true, {}));
+    CHECK(!ledger.refusesMoveOf({12}, false, {}));
+  }
 }
 
 TEST_CASE("records of version 1 are read", "[restart]") {

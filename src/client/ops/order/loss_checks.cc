@@ -10,17 +10,30 @@ namespace trainfs::client::ops {
 namespace {
 
 // After a lost unlink or create, the name leads to an older inode, or to one of another client.
-bool mayHaveLostName(Inodes& inodes, Inode& inode) {
-  if (inodes.lossLedger().isEmpty() || inode.id == inodes.root()) return false;
+// Returns the directory below which to look for such a name, if any.
+InodeId scopeOfLostNames(Inodes& inodes, Inode& inode) {
+  if (inodes.lossLedger().isEmpty() || inode.id == inodes.root()) return kNoInode;
   const MutexLock lock(inode.mutex);
   const bool hasOneName = S_ISDIR(inode.attributes.mode) || inode.attributes.links == 1;
-  return inodes.lossLedger().hasEntriesIn(hasOneName ? inode.parent : kNoInode);
+  const InodeId directory = hasOneName ? inode.parent : kNoInode;
+  if (!inodes.lossLedger().hasEntriesIn(directory)) return kNoInode;
+  return directory == kNoInode ? inodes.root() : directory;
+}
+
+// Fails once if the caller tries another way to the name that it was refused.
+template <typename Matches>
+Status checkFallback(CallContext& call, Matches matches) {
+  LossLedger& ledger = call.client().inodes().lossLedger();
+  const auto target = ledger.refusedTargetOf(call.processId());
+  if (!target || !matches(*target)) return Done{};
+  ledger.dropRefusedTarget(call.processId());
+  return Errno(EIO);
 }
 
 Status takeSyncErrors(CallContext& call, Inode& inode, const Losses::Mark& mark,
                       const std::vector<InodeName>& names) {
-  if (call.hasGivenUp()) return Errno(EINTR);
   LossLedger& ledger = call.client().inodes().lossLedger();
+  if (ledger.isEmpty() ? call.hasGivenUp() : call.isKilled()) return Errno(EINTR);
   bool isLost = !ledger.isEmpty() && ledger.refusesSyncOf(inode.id, call.process());
   for (const InodeName& name : names)
     isLost |= ledger.refusesSyncOf({name.parent, name.name}, call.process());
@@ -53,11 +66,38 @@ void noteRepairs(LossLedger& ledger, const Operation& operation, const Outcome& 
 Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories) {
   LossLedger& ledger = call.client().inodes().lossLedger();
   if (ledger.isEmpty() || directories.empty()) return Done{};
-  if (call.hasGivenUp()) return Errno(EINTR);
+  const CallingProcess caller = call.process();
   Status status = Done{};
-  for (const InodeId directory : directories)
-    if (ledger.refusesChangeIn(directory, call.process())) status = Errno(EIO);
+  for (const InodeId directory : directories) {
+    if (!ledger.isDue(directory, caller)) continue;
+    if (call.isKilled()) return Errno(EINTR);
+    if (ledger.refusesChangeIn(directory, caller)) status = Errno(EIO);
+  }
   return status;
+}
+
+Status checkMutation(CallContext& call, const Operation& op,
+                     const std::vector<InodeId>& directories) {
+  if (call.client().inodes().lossLedger().isEmpty()) return Done{};
+  if (const Status whole = checkChangeIn(call, directories); !whole) return whole;
+  return checkFallback(call, [&](const LossLedger::RefusedTarget& target) {
+    if (const auto* create = std::get_if<CreateOp>(&op))
+      return create->parent == target.directory && create->name == target.name;
+    const auto* rename = std::get_if<RenameOp>(&op);
+    return target.wasLink && rename != nullptr && rename->newParent == target.directory &&
+           rename->newName == target.name;
+  });
+}
+
+// A lock file that was lost may have protected the file.
+Status checkOpenForWriting(CallContext& call, InodeId file) {
+  Inodes& inodes = call.client().inodes();
+  if (inodes.lossLedger().isEmpty()) return Done{};
+  if (const Status whole = checkChangeIn(call, {inodes.parentOf(file)}); !whole) return whole;
+  return checkFallback(call, [&](const LossLedger::RefusedTarget& target) {
+    const auto found = inodes.entries().find({target.directory, target.name});
+    return found && found->target.inode == file;
+  });
 }
 
 void checkSync(const CallPtr& call, const InodePtr& inode, Losses::Mark mark, Status synced,
@@ -72,8 +112,9 @@ void checkSync(const CallPtr& call, const InodePtr& inode, Losses::Mark mark, St
     answer(synced ? whole : synced);
   };
   Client& client = call->client();
-  if (!mayHaveLostName(client.inodes(), *inode)) return finish(NamesPage{});
-  client.mds().names(inode->id, client.inodes().root(), {}, std::move(finish));
+  const InodeId scope = scopeOfLostNames(client.inodes(), *inode);
+  if (scope == kNoInode) return finish(NamesPage{});
+  client.mds().names(inode->id, scope, {}, std::move(finish));
 }
 
 std::function<void(const Outcome&)> watchRepairs(LossLedger& ledger, const Operation& op) {

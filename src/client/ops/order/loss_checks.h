@@ -11,6 +11,10 @@ namespace trainfs::client::ops {
 
 // For a change in these directories.
 Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories);
+// These two also fail the copy with which a program may answer a failed rename.
+Status checkMutation(CallContext& call, const Operation& op,
+                     const std::vector<InodeId>& directories);
+Status checkOpenForWriting(CallContext& call, InodeId file);
 // The end of an fsync, after the inode's queued changes. `synced` is its result so far.
 void checkSync(const CallPtr& call, const InodePtr& inode, Losses::Mark mark, Status synced,
                Answer<Done> answer);

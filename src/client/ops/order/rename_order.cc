@@ -19,6 +19,7 @@ namespace {
 
 // Most work ends sooner than the MDS could say whether it is in the renamed directory.
 constexpr std::chrono::milliseconds kRenameWaitsForOthers{100};
+constexpr std::chrono::seconds kRenameLocatesEvery{2};
 
 // An inode that gets a new name.
 struct Published {
@@ -32,7 +33,8 @@ struct Published {
 struct Publication {
   CallPtr call;
   std::vector<Published> items;
-  std::vector<InodeId> directories;  // whose entries change
+  std::vector<InodeId> directories;  // of the old and the new name
+  ToldName target;
   Answer<Done> answer;
 };
 using PublicationPtr = std::shared_ptr<Publication>;
@@ -47,9 +49,27 @@ bool mayBeRenamedDirectory(Inodes& inodes, InodeId id) {
 // A change is in the ledger before it leaves its queue, so the order matters.
 bool hasPendingOrLostChanges(Client& client) {
   AsyncDirops* dirops = client.mds().asyncDirops();
-  return !client.files().writeBack().isEmpty() ||
+  return !client.files().writeBack().isEmpty() || !client.mappedWrites().isSettled() ||
          (dirops != nullptr && !dirops->queue().isEmpty()) ||
          !client.inodes().lossLedger().isEmpty();
+}
+
+// The wait of a directory's rename for the work on one inode.
+struct WaitForWork {
+  InodeId busy, directory;
+  std::function<void()> release;
+  std::shared_ptr<std::atomic<bool>> hasEnded;
+};
+
+// It asks again, because the inode can be removed, and an MDT that did not reply can return.
+void releaseIfOutside(Client& client, const WaitForWork& wait, Alarms::Clock::duration delay) {
+  client.alarms().after(delay, [&client, wait] {
+    if (*wait.hasEnded) return;
+    client.lostChanges().locator().locate(wait.busy, [&client, wait](const Location& location) {
+      if (!location.mayBeBelow(wait.directory)) return wait.release();
+      releaseIfOutside(client, wait, kRenameLocatesEvery);
+    });
+  });
 }
 
 // Returns what to call when the work on `busy` has ended. It keeps `waiter` until then, unless the
@@ -58,21 +78,42 @@ std::function<void()> holdIfBelow(Client& client, InodeId busy, const Published&
                                   const Waiter& waiter) {
   const auto hasEnded = std::make_shared<std::atomic<bool>>(false);
   auto release = onlyOnce([waiter, hasEnded] { *hasEnded = true; });
-  if (busy == top.inode) return release;
-  client.alarms().after(kRenameWaitsForOthers, [=, &client, directory = top.inode] {
-    if (*hasEnded) return;
-    client.lostChanges().locator().locate(busy, [=](const Location& location) {
-      if (!location.mayBeBelow(directory)) release();
-    });
-  });
+  if (busy != top.inode)
+    releaseIfOutside(client, {busy, top.inode, release, hasEnded}, kRenameWaitsForOthers);
   return release;
 }
 
-void flushPublished(Client& client, const Published& item, const Waiter& waiter) {
+// Otherwise each rename during an outage would be slow, and would leave a waiter on the file.
+void flushIfBelow(Client& client, const InodePtr& file, const Published& top,
+                  const Waiter& waiter) {
+  client.lostChanges().locator().locate(file->id, [=, &client](const Location& location) {
+    if (location.mayBeBelow(top.inode))
+      client.files().writeBack().flush(file, holdIfBelow(client, file->id, top, waiter));
+  });
+}
+
+void flushPublishedData(Client& client, const Published& item, const Waiter& waiter) {
+  constexpr auto kStored = PendingWrites::Stage::kStored;
   WriteBack& writeBack = client.files().writeBack();
-  for (const InodePtr& file : writeBack.bufferedFiles())
-    if (file->id == item.inode || item.mayBeDirectory)
+  if (const InodePtr file = client.inodes().find(item.inode)) {
+    writeBack.flush(file, [waiter] {});
+    file->writes.afterWriteBacks(kStored, [waiter] {});
+  }
+  if (!item.mayBeDirectory) return;
+  for (const InodePtr& file : writeBack.bufferedFiles()) {
+    if (writeBack.isStuck(*file))
+      flushIfBelow(client, file, item, waiter);
+    else
       writeBack.flush(file, holdIfBelow(client, file->id, item, waiter));
+  }
+  if (client.mappedWrites().isSettled()) return;
+  for (const InodePtr& file : client.inodes().all())
+    if (file->writes.anyOverdue())
+      file->writes.afterWriteBacks(kStored, holdIfBelow(client, file->id, item, waiter));
+}
+
+void flushPublished(Client& client, const Published& item, const Waiter& waiter) {
+  flushPublishedData(client, item, waiter);
   AsyncDirops* dirops = client.mds().asyncDirops();
   if (dirops == nullptr) return;
   BatchQueue& queue = dirops->queue();
@@ -108,12 +149,15 @@ Status checkPublication(const Publication& publication) {
     if (item.error != 0) return Errno(item.error);
   LossLedger& ledger = call.client().inodes().lossLedger();
   if (ledger.isEmpty()) return Done{};
-  if (call.hasGivenUp()) return Errno(EINTR);
+  if (call.isKilled()) return Errno(EINTR);
   Status status = checkChangeIn(call, publication.directories);
   for (const Published& item : publication.items) {
     if (ledger.refusesMoveOf({item.directory, item.name})) status = Errno(EIO);
     if (ledger.refusesMoveOf(item.inode, item.mayBeDirectory, call.process())) status = Errno(EIO);
   }
+  const auto& [directory, name] = publication.target;
+  const bool isLink = publication.items.front().name.empty();
+  if (!status) ledger.noteRefusedTarget(call.processId(), {directory, name}, isLink);
   return status;
 }
 
@@ -141,12 +185,21 @@ void prepareRename(const CallPtr& call, const RenameOp& op, Answer<Done> answer)
   if (!hasPendingOrLostChanges(call->client())) return answer(Done{});
   std::vector<Published> items{{op.parent, op.name}};
   if (op.exchange) items.push_back({op.newParent, op.newName});
-  preparePublication({call, std::move(items), {op.parent, op.newParent}, std::move(answer)});
+  preparePublication({call,
+                      std::move(items),
+                      {op.parent, op.newParent},
+                      {op.newParent, op.newName},
+                      std::move(answer)});
 }
 
 void prepareLink(const CallPtr& call, const LinkOp& op, Answer<Done> answer) {
   if (!hasPendingOrLostChanges(call->client())) return answer(Done{});
-  preparePublication({call, {{kNoInode, {}, op.inode}}, {op.parent}, std::move(answer)});
+  const InodeId from = call->client().inodes().parentOf(op.inode);
+  preparePublication({call,
+                      {{kNoInode, {}, op.inode}},
+                      {from, op.parent},
+                      {op.parent, op.name},
+                      std::move(answer)});
 }
 
 }  // namespace trainfs::client::ops
