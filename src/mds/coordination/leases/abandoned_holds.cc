@@ -15,7 +15,8 @@ void AbandonedHolds::add(EndedSession session) {
   const EndedSession& added = sessions_.emplace_back(std::move(session));
   for (const InodeId directory : added.directories) {
     if (!guards_.contains(directory)) tree_.add(directory);
-    guards_[directory].insert(&added);
+    guards_[directory].sessions.insert(&added);
+    guards_[directory].refused.clear();
   }
 }
 
@@ -32,8 +33,8 @@ void AbandonedHolds::dropOldest() {
 void AbandonedHolds::unguard(const EndedSession& session, InodeId directory) {
   const auto found = guards_.find(directory);
   if (found == guards_.end()) return;
-  found->second.erase(&session);
-  if (!found->second.empty()) return;
+  found->second.sessions.erase(&session);
+  if (!found->second.sessions.empty()) return;
   guards_.erase(found);
   tree_.remove(directory);
 }
@@ -45,10 +46,11 @@ bool AbandonedHolds::exists(InodeId directory) const {
 
 bool AbandonedHolds::admitRename(InodeId top, const std::string& clientName) {
   bool isAdmitted = true;
-  for (const InodeId directory : tree_.within(top)) {
-    const auto guard = guards_.extract(directory);
-    tree_.remove(directory);
-    for (const EndedSession* session : guard.mapped()) {
+  const auto directories = tree_.within(top);
+  for (const InodeId directory : directories) {
+    Guard& guard = guards_.at(directory);
+    if (!guard.refused.insert(top).second) continue;
+    for (const EndedSession* session : guard.sessions) {
       if (!isAdmitted || session->clientName == clientName || !exists(directory)) continue;
       isAdmitted = false;
       spdlog::warn(
@@ -58,7 +60,12 @@ bool AbandonedHolds::admitRename(InodeId top, const std::string& clientName) {
           top.value, clientName, session->clientName, directory.value);
     }
   }
-  return isAdmitted;
+  if (!isAdmitted) return false;
+  for (const InodeId directory : directories) {
+    guards_.erase(directory);
+    tree_.remove(directory);
+  }
+  return true;
 }
 
 std::vector<AbandonedHolds::EndedSession> AbandonedHolds::latest(size_t most) {

@@ -35,7 +35,7 @@ class AbandonedHolds {
   void noteMoved(InodeId inode) { tree_.noteMoved(inode); }
   bool guardsAny() const { return !guards_.empty(); }
 
-  // False: the rename has to fail, and the log says why. Either way the next one is admitted. A
+  // False: the rename has to fail, and the log says why. The next one of `top` is admitted. A
   // client passes its own directories, because it knows what it has lost.
   bool admitRename(InodeId top, const std::string& clientName);
   // The latest sessions that have directories which still exist, newest first.
@@ -48,8 +48,12 @@ class AbandonedHolds {
 
   Store& store_;
   std::deque<EndedSession> sessions_;  // oldest first
-  // The directories for which no rename has failed yet.
-  std::map<InodeId, std::set<const EndedSession*>> guards_;
+  struct Guard {
+    std::set<const EndedSession*> sessions;
+    std::set<InodeId> refused;  // the directories at or above it whose rename has failed
+  };
+  // The directories that no rename has moved yet.
+  std::map<InodeId, Guard> guards_;
   DirectoryTree tree_;  // of guards_
 };
 

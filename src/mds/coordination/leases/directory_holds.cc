@@ -142,9 +142,8 @@ kj::Promise<void> DirectoryHolds::returned(InodeId directory) {
 }
 
 // A queued mkdir adds a hold whose changes may follow in a later batch, so this looks again. Holds
-// that were requested after the call do not count, or a busy client could delay it without end.
-kj::Promise<void> DirectoryHolds::returnedWithin(InodeId top, SessionId by) {
-  const uint64_t newest = added_;
+// that were requested later do not count, or a busy client could delay it without end.
+kj::Promise<void> DirectoryHolds::returnedWithin(InodeId top, SessionId by, uint64_t newest) {
   for (;;) {
     kj::Vector<kj::Promise<void>> returns;
     for (const InodeId directory : tree_.within(top))

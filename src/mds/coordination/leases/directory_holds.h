@@ -79,8 +79,9 @@ class DirectoryHolds {
   // ---- for renames of directories ----
 
   // Recalls the holds of other sessions at or below `top`. Resolves when the changes that were
-  // queued there at the time of the call are in the store or lost.
-  kj::Promise<void> returnedWithin(InodeId top, SessionId by);
+  // queued there when newestHold() returned `newest` are in the store or lost.
+  kj::Promise<void> returnedWithin(InodeId top, SessionId by, uint64_t newest);
+  uint64_t newestHold() const { return added_; }
   // The store may have another parent for the inode now.
   void noteMoved(InodeId inode);
   AbandonedHolds& abandoned() { return abandoned_; }

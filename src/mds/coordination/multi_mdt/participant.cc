@@ -137,9 +137,16 @@ kj::Promise<Status> Participant::checkRename(InodeId directory, SessionId by,
                                              std::string clientName) {
   constexpr kj::Duration kHoldsTimeout = 1 * kj::SECONDS;
   auto& holds = services_.leases.holds();
-  auto returned = holds.returnedWithin(directory, by).then([] { return true; });
+  std::erase_if(waitingRenames_,
+                [&](const auto& each) { return each.second.until < services_.timer.now(); });
+  const auto earlier = waitingRenames_.extract({directory, clientName});
+  const uint64_t newest = earlier ? earlier.mapped().newestHold : holds.newestHold();
+  auto returned = holds.returnedWithin(directory, by, newest).then([] { return true; });
   auto timeout = services_.timer.afterDelay(kHoldsTimeout).then([] { return false; });
-  if (!co_await returned.exclusiveJoin(kj::mv(timeout))) co_return Errno(kPlanAnew);
+  if (!co_await returned.exclusiveJoin(kj::mv(timeout))) {
+    waitingRenames_.insert({{directory, clientName}, {newest, services_.timer.now() + kHoldsTimeout}});
+    co_return Errno(kPlanAnew);
+  }
   if (!holds.abandoned().admitRename(directory, clientName)) co_return Errno(EIO);
   co_return Done{};
 }

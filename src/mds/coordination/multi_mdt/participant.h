@@ -109,6 +109,12 @@ class Participant final : public PeerMdt {
   const FateOf fateOf_;
   std::map<TransactionId, std::shared_ptr<Promise>> promises_;
   Condition changed_;
+  // By directory and client. The next attempt of a rename does not wait for later holds.
+  struct WaitingRename {
+    uint64_t newestHold;
+    kj::TimePoint until;
+  };
+  std::map<std::pair<InodeId, std::string>, WaitingRename> waitingRenames_;
 };
 
 // Of which name, its MDT says; of which MDT, that of the directory.

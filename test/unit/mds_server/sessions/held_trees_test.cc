@@ -88,6 +88,13 @@ TEST_CASE("a rename that evicts a holder fails once, also if it is resent") {
   CHECK(tree.rename(tree.b, "step") == 0);
 }
 
+TEST_CASE("a refused rename leaves the error for the directories below it") {
+  HeldTree tree;
+  tree.awaitEviction();
+  CHECK(tree.rename(tree.b, "step") == EIO);
+  CHECK(!tree.held().abandoned().admitRename(tree.rank(), "b"));
+}
+
 TEST_CASE("an abandoned hold fails no rename") {
   HeldTree tree;
   tree.awaitEviction();
