@@ -12,7 +12,7 @@ inline constexpr const char* kUnmountAttributes = "system.trainfs.unmount.";
 inline constexpr const char* kDrainAttribute = "system.trainfs.unmount.drain";
 // The same, and the client queues no more changes, because the node shuts down.
 inline constexpr const char* kShutdownAttribute = "system.trainfs.unmount.shutdown";
-// One line for each loss for which no call has failed. They count as reported afterwards.
+// One line for each loss for which no call has failed. See LossLedger::listUnreported().
 inline constexpr const char* kLossesAttribute = "system.trainfs.unmount.losses";
 // One line for each change that is still unsent after a short wait. The client drops them if the
 // mount ends in the next seconds.

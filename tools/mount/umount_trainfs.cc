@@ -123,8 +123,8 @@ std::future<Reply> ask(const Unmount& unmount, const char* name) {
 
 // Prints the changes in the reply. True if it has none.
 bool isClean(const Unmount& unmount, const Reply& reply, const std::string& label) {
-  // The client is older or had exited before, or the unmount is about to fail too.
-  constexpr std::array kNothingToAsk{ENODATA, ENOTCONN, EOPNOTSUPP, ENOENT};
+  // The client is older, or the unmount is about to fail too.
+  constexpr std::array kNothingToAsk{ENODATA, EOPNOTSUPP, ENOENT};
   if (std::ranges::count(kNothingToAsk, reply.error) != 0) return true;
   if (reply.error != 0)
     unmount.say(std::string("cannot confirm that the servers have all changes: ") +
@@ -134,13 +134,21 @@ bool isClean(const Unmount& unmount, const Reply& reply, const std::string& labe
   return reply.error == 0 && reply.text.empty();
 }
 
+// Scripts that clean up after a dead client rely on the exit status.
+int unmountDead(const Unmount& unmount) {
+  unmount.say("the client has ended before; its log says whether the servers have all changes");
+  return unmountNow(unmount);
+}
+
 int unmountAfterDrain(const Unmount& unmount) {
   auto drained = ask(unmount, isShuttingDown() ? kShutdownAttribute : kDrainAttribute);
   if (drained.wait_for(2s) != std::future_status::ready)
     unmount.say(
         "waiting for the servers to take the last changes; 'umount -l' leaves that to the client, "
         "and 'umount -f' drops them");
-  const bool isComplete = isClean(unmount, drained.get(), {}) &&
+  const Reply first = drained.get();
+  if (first.error == ENOTCONN) return unmountDead(unmount);
+  const bool isComplete = isClean(unmount, first, {}) &&
                           isClean(unmount, ask(unmount, kLossesAttribute).get(), "lost: ");
   const int status = unmountNow(unmount);
   if (status != 0 || isComplete) return status;
@@ -154,7 +162,9 @@ int unmountByForce(Unmount unmount) {
        {std::pair(kForceAttribute, "dropped: "), std::pair(kLossesAttribute, "lost: ")}) {
     auto reply = ask(unmount, name);
     const bool hasReplied = reply.wait_for(5s) == std::future_status::ready;
-    isComplete &= isClean(unmount, hasReplied ? reply.get() : Reply{ETIMEDOUT}, label);
+    const Reply found = hasReplied ? reply.get() : Reply{ETIMEDOUT};
+    if (found.error == ENOTCONN && isComplete) return unmountDead(unmount);
+    isComplete &= isClean(unmount, found, label);
     if (hasReplied) continue;
     unmount.flags += 'l';  // The request keeps the mount busy.
     break;

@@ -14,6 +14,8 @@ namespace {
 
 using LocationSource = Location::Source;
 
+constexpr int64_t kFallbackSeconds = 10;
+
 int64_t secondsSinceBoot() {
   return BootClock::now().time_since_epoch() / std::chrono::seconds(1);
 }
@@ -69,6 +71,7 @@ LossLedger::Site& LossLedger::renew(InodeId id, Part part) {
   site.location.source = std::min(site.location.source, LocationSource::kLastSeen);
   site.refusedAt = kNoInode;
   site.isReported = false;
+  site.listedAt.reset();
   site.toldProcesses.clear();
   site.toldGroups.clear();
   record(id, site);
@@ -183,16 +186,25 @@ bool LossLedger::isInLostEntry(InodeId id) const {
   return origins_.contains(id) && sites_.at(id).location.source == LocationSource::kGone;
 }
 
+std::vector<std::string> LossLedger::listUnreported() {
+  constexpr int64_t kRepeatSeconds = 600;
+  return listUnlessBefore(secondsSinceBoot() - kRepeatSeconds);
+}
+
 std::vector<std::string> LossLedger::takeUnreported() {
+  return listUnlessBefore(INT64_MAX);
+}
+
+std::vector<std::string> LossLedger::listUnlessBefore(int64_t seconds) {
   const MutexLock lock(mutex_);
   std::vector<std::string> lines;
   for (auto& [id, site] : sites_) {
-    if (site.isReported || isInLostEntry(id)) continue;
+    if (site.isReported || isInLostEntry(id) || site.listedAt.value_or(seconds) < seconds) continue;
     const std::string path = pathOf(id);
     if (site.hasOwnLoss()) lines.push_back(describeOwnLoss(path, site.parts));
     for (const auto& [name, entry] : site.entries)
       lines.push_back(describeLostEntry(path, name, entry.made));
-    tell(id, {});
+    if (!site.listedAt) site.listedAt = secondsSinceBoot();
   }
   return lines;
 }
@@ -201,12 +213,12 @@ void LossLedger::noteRefusedTarget(int process, EntryName target, bool wasLink) 
   constexpr size_t kTargetsMax = 1024;
   const MutexLock lock(mutex_);
   if (refusedTargets_.size() == kTargetsMax) refusedTargets_.erase(refusedTargets_.begin());
+  hasRefusedTargets_ = true;
   refusedTargets_[process] = {target.directory, std::string(target.name), wasLink,
                               secondsSinceBoot()};
 }
 
 std::optional<LossLedger::RefusedTarget> LossLedger::refusedTargetOf(int process) const {
-  constexpr int64_t kFallbackSeconds = 10;
   const MutexLock lock(mutex_);
   const auto found = refusedTargets_.find(process);
   if (found == refusedTargets_.end() ||
@@ -315,6 +327,10 @@ void LossLedger::expire() {
   for (const auto& [id, site] : sites_)
     if (site.isSettled() && site.seconds < oldest) expired.push_back(id);
   for (const InodeId id : expired) erase(id);
+  std::erase_if(refusedTargets_, [](const auto& each) {
+    return secondsSinceBoot() - each.second.seconds > kFallbackSeconds;
+  });
+  hasRefusedTargets_ = !refusedTargets_.empty();
 }
 
 // ---- locations ----

@@ -74,7 +74,10 @@ class LossLedger {
   // A rename or a hard link.
   bool refusesMoveOf(EntryName entry);
   bool refusesMoveOf(InodeId inode, bool isDirectory, CallingProcess caller);
-  // An unmount: describes the losses for which no call has failed.
+  // Before an unmount: describes the losses for which no call has failed. It uses no error up,
+  // because the mount may be busy or have bind mounts. It repeats a loss for ten minutes.
+  std::vector<std::string> listUnreported();
+  // After the unmount: those that were not listed either.
   std::vector<std::string> takeUnreported();
 
   // Programs answer a failed rename with a copy, and a failed link with a rename. So the ledger
@@ -88,6 +91,7 @@ class LossLedger {
   void noteRefusedTarget(int process, EntryName target, bool wasLink);
   std::optional<RefusedTarget> refusedTargetOf(int process) const;
   void dropRefusedTarget(int process);
+  bool hasRefusedTargets() const { return hasRefusedTargets_; }
 
   // A change in the inode or its fsync may have to fail.
   bool isDue(InodeId inode, CallingProcess caller) const;
@@ -133,6 +137,7 @@ class LossLedger {
     Location location;
     InodeId refusedAt;  // neither this inode nor those above it fail another rename
     bool isReported = false;
+    std::optional<int64_t> listedAt;
     Witnesses witnesses;
     std::set<int> toldProcesses, toldGroups;  // only witnesses
     Logged logged = Logged::kNot;
@@ -156,6 +161,7 @@ class LossLedger {
   void adopt(InodeId lost, InodeId made, const Site& parent) REQUIRES(mutex_);
   InodeId eraseEntry(Site& site, Entries::iterator entry) REQUIRES(mutex_);
   void erase(InodeId top) REQUIRES(mutex_);
+  std::vector<std::string> listUnlessBefore(int64_t seconds) EXCLUDES(mutex_);
   bool isInLostEntry(InodeId id) const REQUIRES(mutex_);
   std::string pathOf(InodeId id) const REQUIRES(mutex_);
   void record(InodeId id, Site& site);
@@ -165,6 +171,7 @@ class LossLedger {
   std::function<void()> listener_ = [] {};
   std::atomic<size_t> size_{0};
   std::atomic<uint64_t> count_{0};
+  std::atomic<bool> hasRefusedTargets_{false};
   mutable Mutex mutex_;
   std::map<InodeId, Site> sites_ GUARDED_BY(mutex_);
   // The entry of each inode that a lost change has made.

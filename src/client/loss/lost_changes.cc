@@ -77,7 +77,6 @@ void LostChanges::locateSoon() {
 }
 
 void LostChanges::tick() {
-  if (ledger_.isEmpty()) return;
   ledger_.expire();
   if (!ledger_.unlocated(1).empty()) locateSoon();
 }

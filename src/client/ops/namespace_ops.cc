@@ -11,6 +11,7 @@
 
 #include "client/dirops/async_dirops.h"
 #include "client/ops/mutation.h"
+#include "client/ops/order/loss_checks.h"
 #include "client/ops/order/rename_order.h"
 
 namespace trainfs::client::ops {
@@ -290,7 +291,10 @@ void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer) {
 void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
   prepareRename(call, op, [call, op, answer = std::move(answer)](Status ready) {
     if (!ready) return answer(ready);
-    removeEntry(call, op.newParent, op.newName, op, answer);
+    removeEntry(call, op.newParent, op.newName, op, [call, op, answer](Status renamed) {
+      noteRenameResult(*call, op, renamed);
+      answer(renamed);
+    });
   });
 }
 

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/syscall.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <array>
@@ -10,6 +11,7 @@
 #include <charconv>
 #include <csignal>
 #include <cstdint>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -111,6 +113,8 @@ CloseCause closeCauseOf(int thread) {
   uint64_t pages = 0, resident = 0, shared = 0, code = 0;
   if (!(fields >> pages >> resident >> shared >> code)) return CloseCause::kCall;
   if (code == 0) return pages == 0 ? CloseCause::kExit : CloseCause::kExec;
+  utsname kernel{};
+  if (uname(&kernel) != 0 || strverscmp(kernel.release, "7.3") < 0) return CloseCause::kCall;
   const auto call = startOfProcFile(thread, "syscall");
   int number = -1;
   if (call) std::from_chars(call->data(), call->data() + call->size(), number);

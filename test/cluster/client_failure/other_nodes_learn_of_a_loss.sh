@@ -27,7 +27,8 @@ minicluster kill mdt1
 minicluster start mdt1
 
 for tree in "$other/top" "$other/runs/step"; do
-  fails_with "Input/output error" python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$tree.tmp" "$tree"
+  fails_with "Input/output error" python3 -c 'import shutil, sys; shutil.move(*sys.argv[1:])' "$tree.tmp" "$tree"
+  [ ! -e "$tree" ] || fail "a copy has published $tree"
   mv "$tree.tmp" "$tree"
 done
 mv "$other"/runs/unrelated{.tmp,}

@@ -142,6 +142,7 @@ down() {
 }
 
 nothing_to_lose() {
+  fails_with "not permitted" setpriv --bounding-set -sys_admin getfattr -n system.trainfs.unmount.force "$mnt"
   echo data >"$mnt/file"
   sync "$mnt/file"
   freeze mds0

@@ -59,6 +59,12 @@ TEST_CASE_METHOD(LostRank, "each lost path is logged once, and ends with its tre
   CHECK(ledger.isEmpty());
 }
 
+TEST_CASE_METHOD(LostRank, "an attempt to unmount uses no error up", "[client]") {
+  for (int attempt = 0; attempt < 2; ++attempt) CHECK(ledger.listUnreported().size() == 1);
+  CHECK(ledger.takeUnreported().empty());
+  CHECK(ledger.refusesSyncOf(kStep, kLaterJob));
+}
+
 TEST_CASE("losses beyond the limit still fail a rename and an fsync", "[client]") {
   LossLedger ledger(nullptr);
   for (uint64_t i = 1; i <= LossLedger::kLossesMax; ++i) ledger.add({i}, LossLedger::kData);

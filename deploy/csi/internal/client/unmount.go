@@ -16,7 +16,7 @@ func Drain(path string) error {
 	return err
 }
 
-// TakeLosses describes the lost changes for which no call has failed. It returns each of them once.
+// TakeLosses describes the lost changes for which no call has failed.
 func TakeLosses(path string) ([]string, error) {
 	text, err := prepareUnmount(path, "losses")
 	return strings.FieldsFunc(text, func(c rune) bool { return c == '\n' }), err

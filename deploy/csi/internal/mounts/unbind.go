@@ -34,8 +34,11 @@ func (p *Pool) Unbind(target string) error {
 	p.users[shared]++
 	p.mutex.Unlock()
 	defer p.Release(shared)
-	if err := client.Drain(shared.MountPoint()); err != nil {
-		return err
+	// A reader must not wait for the changes of other pods.
+	if !bind.ReadOnly {
+		if err := client.Drain(shared.MountPoint()); err != nil {
+			return err
+		}
 	}
 	if err := Remove(target); err != nil {
 		return err

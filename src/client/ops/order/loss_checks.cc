@@ -24,6 +24,7 @@ InodeId scopeOfLostNames(Inodes& inodes, Inode& inode) {
 template <typename Matches>
 Status checkFallback(CallContext& call, Matches matches) {
   LossLedger& ledger = call.client().inodes().lossLedger();
+  if (!ledger.hasRefusedTargets()) return Done{};
   const auto target = ledger.refusedTargetOf(call.processId());
   if (!target || !matches(*target)) return Done{};
   ledger.dropRefusedTarget(call.processId());
@@ -78,7 +79,6 @@ Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories)
 
 Status checkMutation(CallContext& call, const Operation& op,
                      const std::vector<InodeId>& directories) {
-  if (call.client().inodes().lossLedger().isEmpty()) return Done{};
   if (const Status whole = checkChangeIn(call, directories); !whole) return whole;
   return checkFallback(call, [&](const LossLedger::RefusedTarget& target) {
     if (const auto* create = std::get_if<CreateOp>(&op))
@@ -92,12 +92,20 @@ Status checkMutation(CallContext& call, const Operation& op,
 // A lock file that was lost may have protected the file.
 Status checkOpenForWriting(CallContext& call, InodeId file) {
   Inodes& inodes = call.client().inodes();
-  if (inodes.lossLedger().isEmpty()) return Done{};
+  if (inodes.lossLedger().isEmpty() && !inodes.lossLedger().hasRefusedTargets()) return Done{};
   if (const Status whole = checkChangeIn(call, {inodes.parentOf(file)}); !whole) return whole;
   return checkFallback(call, [&](const LossLedger::RefusedTarget& target) {
     const auto found = inodes.entries().find({target.directory, target.name});
-    return found && found->target.inode == file;
+    return found ? found->target.inode == file : inodes.parentOf(file) == target.directory;
   });
+}
+
+void noteRenameResult(CallContext& call, const RenameOp& op, Status result) {
+  LossLedger& ledger = call.client().inodes().lossLedger();
+  if (result.errnoOrZero() == EIO)
+    ledger.noteRefusedTarget(call.processId(), {op.newParent, op.newName}, /*wasLink=*/false);
+  else if (result && ledger.hasRefusedTargets())
+    ledger.dropRefusedTarget(call.processId());
 }
 
 void checkSync(const CallPtr& call, const InodePtr& inode, Losses::Mark mark, Status synced,

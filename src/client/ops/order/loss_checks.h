@@ -15,6 +15,8 @@ Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories)
 Status checkMutation(CallContext& call, const Operation& op,
                      const std::vector<InodeId>& directories);
 Status checkOpenForWriting(CallContext& call, InodeId file);
+// The MDS refuses a rename too, for the losses of other clients.
+void noteRenameResult(CallContext& call, const RenameOp& op, Status result);
 // The end of an fsync, after the inode's queued changes. `synced` is its result so far.
 void checkSync(const CallPtr& call, const InodePtr& inode, Losses::Mark mark, Status synced,
                Answer<Done> answer);

@@ -34,11 +34,13 @@ std::string joinChanges(const std::vector<std::string>& lines) {
   return text;
 }
 
-// Root in a container that has only a directory of the mount must not affect its other users.
+// Root in a container must not affect the mount's other users. The client cannot read the
+// capabilities of a caller outside its PID namespace, which therefore needs the root of the mount.
 bool mayUnmount(Request& request, InodeId inode) {
-  return request.identity().uid == 0 &&
-         (inode == request.client().inodes().root() ||
-          ((capabilitiesOf(request.caller()).value_or(0) >> CAP_SYS_ADMIN) & 1) != 0);
+  if (request.identity().uid != 0) return false;
+  const auto capabilities = capabilitiesOf(request.caller());
+  return capabilities ? ((*capabilities >> CAP_SYS_ADMIN) & 1) != 0
+                      : inode == request.client().inodes().root();
 }
 
 }  // namespace
@@ -84,7 +86,7 @@ void UnmountRequests::answer(const RequestPtr& request, InodeId inode, std::stri
   if (name == kLossesAttribute) {
     return client_.lostChanges().locate(client_.inodes().root(), [this, request, size] {
       if (request->answered()) return;
-      request->xattr(joinChanges(client_.inodes().lossLedger().takeUnreported()), size);
+      request->xattr(joinChanges(client_.inodes().lossLedger().listUnreported()), size);
     });
   }
   if (name == kShutdownAttribute && !isShuttingDown_.exchange(true)) suspendQueueing(client_);
