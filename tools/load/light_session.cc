@@ -317,7 +317,7 @@ void LightSession::mapChanged(ClusterMap map) {
   changed_.notify();
 }
 
-void LightSession::recalled(const std::vector<Recall>& recalls, Forgotten done) {
+void LightSession::recalled(uint16_t /*mdt*/, const std::vector<Recall>& recalls, Forgotten done) {
   ++simulation_.results.recallCalls;
   simulation_.results.recallItems += recalls.size();
   std::vector<InodeId> affected;
