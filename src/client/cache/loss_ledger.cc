@@ -430,6 +430,7 @@ void LossLedger::inherit(const Witnesses& witnesses) {
     Site& site = at->second;
     site.parts |= found->parts;
     if ((site.parts & kEntries) != 0) site.witnesses = witnesses;
+    if (found->nameBytes != 0 || found->parts != kEntries) ++count_;
     if (found->nameBytes == 0) {
       site.seconds = std::max(site.seconds, found->seconds);
       site.isReported = !site.record && found->isReported;

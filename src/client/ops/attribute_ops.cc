@@ -12,6 +12,7 @@
 #include "client/ops/data_ops.h"
 #include "client/ops/local_attributes.h"
 #include "client/ops/mutation.h"
+#include "client/ops/order/loss_checks.h"
 #include "striping/directory_stripes.h"
 #include "striping/layout_text.h"
 #include "tiering/rules.h"
@@ -198,6 +199,7 @@ void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
     answer(taken);
   };
   if ((op.mask & kSetSize) == 0) return sendAttributes(call, inode, op, std::move(replied));
+  if (const Status whole = checkTruncation(*call, inode->id); !whole) return replied(whole.error());
   announceSize(call, inode, op.sizeBytes, [call, inode, op, replied = std::move(replied)] {
     sendAttributes(call, inode, op, replied);
   });

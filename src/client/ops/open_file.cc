@@ -66,11 +66,6 @@ void hintDataOnMdt(Client& client, Inode& inode) {
   if (directory != kNoInode) client.namesAhead().openedOnMdt(directory);
 }
 
-Status admitWriter(CallContext& call, Inode& inode, int flags) {
-  if (!mayOpenToWrite(flagsOf(inode), flags)) return Errno(protectionError(flagsOf(inode)));
-  return checkOpenForWriting(call, inode.id);
-}
-
 // ---- close ----
 
 // The error stays for the handle's fsync, and for the close of each role until one has seen it.
@@ -212,9 +207,9 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
   const bool writing = isWriting(flags);
   Answer<Done> opened = [call, &client, handle = countUse(inode, flags), flags,
                          answer = std::move(answer)](Status status) {
-    if (status && handle.writing) {
-      status = admitWriter(*call, *handle.inode, flags);
-      if (!status) client.files().handles().close(handle.inode, handle.writing);
+    if (status && handle.writing && !mayOpenToWrite(flagsOf(*handle.inode), flags)) {
+      client.files().handles().close(handle.inode, handle.writing);
+      status = Errno(protectionError(flagsOf(*handle.inode)));
     }
     if (!status) {
       uncountUse(handle);

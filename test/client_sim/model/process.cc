@@ -243,6 +243,7 @@ void Process::truncate(InodeId inode, size_t cells) {
   }
   call.end(vfs::setAttributes(
       caller_, {.inode = inode, .mask = kSetSize, .sizeBytes = cells * Fact::kCellBytes}));
+  call.mayReport(Row::kChange, model_.changesAround(inode));
 }
 
 void Process::setXattr(InodeId inode, bool removes) {
@@ -281,7 +282,6 @@ Handle* Process::open(InodeId inode, int flags) {
   Call call(*this, "open", {inode}, flags == O_RDONLY ? "read" : "write");
   Handle* handle = nullptr;
   call.end(vfs::open(caller_, inode, flags, handle));
-  if (flags != O_RDONLY) call.mayReport(Row::kChange, model_.changesAround(inode));
   return handle;
 }
 

@@ -8,6 +8,7 @@
 cluster_without mds-replicas copies manager # The job stops the only MDS and the only OSS.
 start_cluster 1 "$mnt" "$WORK/other"
 ost=$(minicluster pid ost0)
+health_shows_loss() { grep -q changes_lost <("$tfs" health --json "$WORK/other"); }
 
 for round in $(by_form crash "plain crash"); do
   mkfifo "$round.go"
@@ -24,7 +25,11 @@ for round in $(by_form crash "plain crash"); do
   for path in "published/rank/shard (creation)" "locked/lock (creation)" "log (data)"; do
     until_true 60 grep -q "lost change: /$round/[0-9]/$path" "$cluster/log/client0.log"
   done
-  [ "$round" = plain ] || crash_client "$mnt"
+  if [ "$round" = crash ]; then
+    crash_client "$mnt"
+    restart mds0 # It forgets the first report.
+    until_true 60 health_shows_loss
+  fi
   echo >&3
   wait $job
   rm -r "${mnt:?}/$round"

@@ -54,9 +54,9 @@ def stop_with_queue(top, servers):
         take_hold(directory)
         for tree in TREES:
             os.mkdir(tree)
-        for name in "name", "other":
-            Path("replaced", name).write_bytes(b"old")
-            sync(f"replaced/{name}")
+        for path in "replaced/name", "replaced/other", "locked/state":
+            Path(path).write_bytes(b"old")
+            sync(path)
         for _ in range(3):
             os.pwrite(log, b"0", 0)
         os.fsync(log)
@@ -102,7 +102,9 @@ def check_renames():
 
 def check_names():
     assert subprocess.run(["mkdir", "locked/bystander"], check=False).returncode != 0
-    fails(os.mkdir, "locked/protected")
+    os.close(os.open("locked/state", os.O_RDWR))  # A program would answer an error with O_TRUNC.
+    fails(os.open, "locked/state", os.O_WRONLY | os.O_TRUNC)
+    assert Path("locked/state").read_bytes() == b"old"
     os.mkdir("locked/protected")
     assert Path("replaced/name").read_bytes() == b"old"
     sync("replaced/other")

@@ -89,8 +89,9 @@ Status checkMutation(CallContext& call, const Operation& op,
   });
 }
 
-// A lock file that was lost may have protected the file.
-Status checkOpenForWriting(CallContext& call, InodeId file) {
+// A lock file that was lost may have protected the file. A plain open must not fail for that:
+// programs such as Python's zipfile would then open the file again with O_TRUNC.
+Status checkTruncation(CallContext& call, InodeId file) {
   Inodes& inodes = call.client().inodes();
   if (inodes.lossLedger().isEmpty() && !inodes.lossLedger().hasRefusedTargets()) return Done{};
   if (const Status whole = checkChangeIn(call, {inodes.parentOf(file)}); !whole) return whole;

@@ -14,7 +14,7 @@ Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories)
 // These two also fail the copy with which a program may answer a failed rename.
 Status checkMutation(CallContext& call, const Operation& op,
                      const std::vector<InodeId>& directories);
-Status checkOpenForWriting(CallContext& call, InodeId file);
+Status checkTruncation(CallContext& call, InodeId file);
 // The MDS refuses a rename too, for the losses of other clients.
 void noteRenameResult(CallContext& call, const RenameOp& op, Status result);
 // The end of an fsync, after the inode's queued changes. `synced` is its result so far.
