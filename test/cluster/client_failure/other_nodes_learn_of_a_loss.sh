@@ -48,5 +48,5 @@ rm -r "$other"/{top,own,runs}
 restart mds0
 [ "$TRAINFS_FORM" = short ] || until_true 60 reports changes_lost /rank
 mkdir "$writer/reconnected"
-minicluster stop client0
+fails_with "lost before unmount" minicluster stop client0 # No call of this mount has failed for the other trees.
 until_true 60 reports changes_lost /rank
