@@ -49,7 +49,7 @@ def probe_all(run: Run, directory: str) -> None:
     check_coverage(run)
     valid_keys.probe_claims_after_restart(run, restart_mdt0)
     # A reclaimed delegation may cover large files, so the MDS would grant the probes no hold there.
-    subprocess.run([ROOT / "tools/minicluster", "remount", directory, "client0"], check=True)
+    subprocess.run([ROOT / "tools/minicluster", "remount", directory, run.files.mount], check=True)
     run.watch_files()
     invalid_keys.revoke(run, "revoked")
     invalid_keys.check_unverifying_client(run)
