@@ -40,7 +40,7 @@ class AppendTurns {
   // on the thread on which the turn before ends, or on the MDS thread. Errors: ENOLCK, EIO.
   void take(InodeId inode, Next next);
 
-  // When something was recalled: runs `done` once the MDS knows of every turn under way on its MDT.
+  // For a recall: runs `done` when that MDT has the locks of all its appends in flight.
   void tell(uint16_t mdt, std::function<void()> done);
   // Of turns under way: for a server that has lost them.
   std::vector<FileLock> claims();
