@@ -95,20 +95,28 @@ def at_site(site: Site, variants: list[str]) -> dict[str, Factory]:
     }
 
 
+def has_write_behind(build: str) -> bool:
+    done = subprocess.run([f"{build}/tools/mkfs.trainfs", "--help"], capture_output=True, text=True, check=False)
+    return "--write-behind" in done.stdout
+
+
 def with_release(systems: dict[str, Factory], release: str, site: Site | None) -> dict[str, Factory]:
     """Adds the release's counterparts, each right after its system. `release` is a commit or a build directory."""
     twins: dict[str, Callable[..., System]] = {"trainfs": Trainfs, NETWORK: partial(Trainfs, options="nolocal_reads")}
     if SERVERS in systems:
         twins[SERVERS] = systems[SERVERS]
     if site:
-        twins = dict.fromkeys((SITE, SYNCHRONOUS), partial(SiteTrainfs, site=site, write_behind=False))
-        if SITE in systems:
-            del twins[SYNCHRONOUS]
+        twins = {SITE: partial(SiteTrainfs, site=site), SYNCHRONOUS: partial(SiteTrainfs, site=site, write_behind=False)}
     if not twins.keys() & systems.keys():
         raise BenchError(f"--release needs one of these systems: {', '.join(twins)}")
     label, build = ("build", os.path.abspath(release)) if "/" in release else (release, build_release(release))
     if not os.access(f"{build}/src/mds/trainfs-mds", os.X_OK):
         raise BenchError(f"--release {release}: {build} is not a build directory of trainfs")
+    if site and SITE in systems:
+        synchronous = twins.pop(SYNCHRONOUS)
+        if not has_write_behind(build):
+            notice(f"{release} has no write-behind, so it runs without")
+            twins[SITE] = synchronous
     both = {}
     for name, make in systems.items():
         both[name] = make
