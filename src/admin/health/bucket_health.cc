@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "admin/health/backup_health.h"
+#include "admin/health/leader_check.h"
 #include "admin/output/durations.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/bucket_client.h"
@@ -121,17 +122,9 @@ CheckResult checkBuckets(const Mount& mount, const ClusterSurvey& survey) {
   if (auto obstacle = whyNoAdminCheck(mount, survey); !obstacle.empty())
     return {{}, {{kBucketsCheck, std::move(obstacle)}}};
   BucketSurvey buckets;
-  CheckResult result;
-  for (const MdtSurvey& mdt : survey.mdts) {
-    const ReplicaSurvey* leader = mdt.leader();
-    if (leader == nullptr) continue;  // another finding reports that
-    Mount source = mount.withServers({leader->address});
-    source.mdt = mdt.index;
-    if (const Failure error = surveyBuckets(source, buckets); error && result.unchecked.empty())
-      result.unchecked.push_back({kBucketsCheck, error.message});
-  }
+  CheckResult result = askEachLeader(kBucketsCheck, mount, survey,
+                                     [&](const Mount& mdt) { return surveyBuckets(mdt, buckets); });
   result.findings = diagnoseBuckets(mount, buckets, std::time(nullptr));
-  result.hasFailed = !result.unchecked.empty();
   return result;
 }
 

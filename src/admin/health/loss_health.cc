@@ -11,6 +11,7 @@
 #include "activity/wire.h"
 #include "admin/cluster/call_leader.h"
 #include "admin/health/backup_health.h"
+#include "admin/health/leader_check.h"
 #include "admin/output/plain_text.h"
 #include "trainfs/base/stable_sort.h"
 
@@ -99,19 +100,12 @@ CheckResult checkLosses(const Mount& mount, const ClusterSurvey& survey, bool sh
   if (auto obstacle = whyNoAdminCheck(mount, survey); !obstacle.empty())
     return {{}, {{kLossesCheck, std::move(obstacle)}}};
   activity::View all;
-  CheckResult result;
-  for (const MdtSurvey& mdt : survey.mdts) {
-    const ReplicaSurvey* leader = mdt.leader();
-    if (leader == nullptr) continue;  // another finding reports that
-    Mount source = mount.withServers({leader->address});
-    source.mdt = mdt.index;
-    const Failure error = askLosses(source, showsPaths, all);
-    if (error && error.code != EOPNOTSUPP && result.unchecked.empty())
-      result.unchecked.push_back({kLossesCheck, error.message});
-  }
+  CheckResult result = askEachLeader(kLossesCheck, mount, survey, [&](const Mount& mdt) {
+    const Failure error = askLosses(mdt, showsPaths, all);
+    return error.code == EOPNOTSUPP ? Failure{} : error;
+  });
   addLossFindings(std::move(all.losses), lostChangesFinding, result.findings);
   addLossFindings(std::move(all.abandoned), abandonedHoldsFinding, result.findings);
-  result.hasFailed = !result.unchecked.empty();
   return result;
 }
 
