@@ -11,10 +11,7 @@ namespace trainfs::client {
 namespace {
 
 bool overtakesBuffer(const HeldWrite& write, const HeldWrite& earlier) {
-  const ObjectExtent &one = write.extent, &other = earlier.extent;
-  return write.state == HeldWrite::State::kSent && one.object == other.object &&
-         one.objectOffsetBytes < other.objectOffsetBytes + other.lengthBytes &&
-         other.objectOffsetBytes < one.objectOffsetBytes + one.lengthBytes;
+  return write.state == HeldWrite::State::kSent && overlapInObject(write.extent, earlier.extent);
 }
 
 std::string_view brokenByBuffers(const Inode& inode, bool isRecorded) REQUIRES(inode.mutex) {

@@ -13,6 +13,15 @@ namespace trainfs::client {
 
 class WriteSession;
 
+inline uint64_t objectEndOf(const ObjectExtent& extent) {
+  return extent.objectOffsetBytes + extent.lengthBytes;
+}
+
+inline bool overlapInObject(const ObjectExtent& one, const ObjectExtent& other) {
+  return one.object == other.object && one.objectOffsetBytes < objectEndOf(other) &&
+         other.objectOffsetBytes < objectEndOf(one);
+}
+
 struct HeldWrite {
   enum class State : uint8_t {
     kInherited,  // the predecessor's copy may still reach the OST

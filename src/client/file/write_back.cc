@@ -17,21 +17,12 @@ namespace {
 using HeldState = HeldWrite::State;
 constexpr uint64_t kHeldWindowBytes = WriteBack::kHeldBytesMax;
 
-uint64_t objectEndOf(const ObjectExtent& extent) {
-  return extent.objectOffsetBytes + extent.lengthBytes;
-}
-
 uint64_t heldWindowOf(const ObjectExtent& extent) {
   return extent.objectOffsetBytes / kHeldWindowBytes * kHeldWindowBytes;
 }
 
 bool shareHeldWindow(const ObjectExtent& one, const ObjectExtent& other) {
   return one.object == other.object && heldWindowOf(one) == heldWindowOf(other);
-}
-
-bool overlapInObject(const ObjectExtent& one, const ObjectExtent& other) {
-  return one.object == other.object && one.objectOffsetBytes < objectEndOf(other) &&
-         other.objectOffsetBytes < objectEndOf(one);
 }
 
 // The two must overlap or be adjacent.

@@ -195,9 +195,7 @@ Task<Done> allocate(Call& call, const OpenedFile& file, int mode, FileRange rang
 Task<Done> syncFile(Call& call, const OpenedFile& file) {
   CallEvent event{
       .kind = CallEvent::Kind::kSync, .file = file.inode()->id, .begun = CallEvent::Clock::now()};
-  auto replied = call.reply<Done>();
-  call.client().files().syncs().sync(file.inode(), file.handle().losses, replied.callback());
-  const auto synced = co_await replied;
+  const auto synced = co_await call.start<Done>(ops::sync, file.handle());
   call.count(event);
   co_return synced;
 }
