@@ -119,14 +119,15 @@ void FileHandles::releaseInTurn(const InodePtr& inode) {
 
 void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
   if (staysOpenForLateChanges(inode)) return;
-  bool report;
+  bool report, hasChanges;
   {
     const MutexLock lock(inode->mutex);
     if (inode->open.hasWriters()) return;  // opened again meanwhile
     // With nothing to report, the release ends the writing, but it waits for the readers. Each
     // fsync has reported the size. Only this report has the allocated bytes of a sparse file.
-    report = inode->unreported.any() || (inode->open.told() >= OpenState::Told::kWriting &&
-                                         (inode->open.hasHandles() || inode->isUnmeasured()));
+    hasChanges = inode->unreported.any();
+    report = hasChanges || (inode->open.told() >= OpenState::Told::kWriting &&
+                            (inode->open.hasHandles() || inode->isUnmeasured()));
   }
   if (!report) return releaseIfClosed(inode, std::move(pass));
   reports_.measure(inode, [=, this](Measured measured) {
@@ -135,7 +136,7 @@ void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
       reports_.send(inode, false, measured, MdsClient::Urgency::kOrdinary,
                     [=, this](Status status) {
                       (void)syncPass;
-                      if (!status) {
+                      if (!status && hasChanges) {
                         const MutexLock lock(inode->mutex);
                         inode->losses.addForHandles();
                       }
