@@ -237,6 +237,7 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
   if (auto* dirops = mds_->asyncDirops()) dirops->queue().noteSession(session);
   files_.writeBack().noteSession(session);
   data_->setSession(session, epoch);
+  lostChanges_.announceSoon();
   bool lapsed = lapsed_.erase(mdt) != 0;
   if (hadSession_.insert(mdt).second) {
     if (mdt == 0) coherence_.allow(coherence_.version());

@@ -55,8 +55,10 @@ bool logUnreportedLosses(Client& client) {
   if (ledger.isEmpty()) return false;
   const auto located = std::make_shared<std::promise<void>>();
   const auto done = located->get_future();
-  client.lostChanges().locate(client.inodes().root(), [located] { located->set_value(); });
-  done.wait_for(2 * InodeLocator::kTimeout);
+  client.lostChanges().locate(client.inodes().root(), [&client, located] {
+    client.lostChanges().announce(kNoInode, [located] { located->set_value(); });
+  });
+  done.wait_for((2 * InodeLocator::kTimeout) + LossAnnouncer::kTimeout);
   const auto lines = ledger.takeUnreported();
   for (const auto& line : lines) spdlog::error("lost before unmount: {}", line);
   return !lines.empty();

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "activity/loss_notices.h"
 #include "activity/wire.h"
 #include "client/activity/job_lookup.h"
 #include "manager/monitor/alert_delivery.h"
@@ -38,6 +39,7 @@ void useMessage(std::string_view input) {
   uint64_t session = 0;
   for (const auto& demand : report.demands)
     require(shares.share(++session, demand, 0, 1)[kBytes] <= 1000);
+  require(decodeLossNotices(root).value_or(LossNotices()).size() <= kLossNoticesMax);
   decodeQuery(root);
   decodeReply(root);
   decodeView(root);

@@ -377,7 +377,7 @@ def bucket_probes() -> list[Probe]:
 
 
 PROBES = [*read_probes(), *bucket_probes(), *content_probes(), *attribute_probes(), *name_probes()]
-# These name no inode. Every session may call them; `end` is called when a probe's client closes.
+# These reveal no inode. Every session may call them; `end` is called when a probe's client closes.
 UNRESTRICTED = {"statfs": {}, "renew": {}, "map": {}, "useChains": {}, "reportActivity": {}}
 ELSEWHERE = {"revokeWriteGrants", "bufferWrites"}  # kept_grants.py
 

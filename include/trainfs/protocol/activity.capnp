@@ -77,6 +77,11 @@ struct Loss {
   timeSeconds @4 :UInt64;
 }
 
+struct LossNotice {
+  inode @0 :UInt64;
+  stamp @1 :UInt64;
+}
+
 struct ActivityReport {
   number @0 :UInt64;
   usage @1 :Usage;
@@ -85,6 +90,7 @@ struct ActivityReport {
   demands @4 :List(LimitDemand);
   facts @5 :Data;
   loss @6 :Loss;
+  notices @7 :List(LossNotice);  # If set, the report has nothing else, and can go to any MDT (src/activity/loss_notices.h).
 }
 
 struct ActivityReply {

@@ -598,7 +598,7 @@ interface Session {
   # ask for object grants: for reading (1), for writing (2), or none (0). 0: refused, not needed, or the feature level is below 9.
 
   reportActivity @32 (report :AnyPointer) -> (reply :AnyPointer);
-  # ActivityReport and ActivityReply in activity.capnp. To MDT0, at any feature level.
+  # ActivityReport and ActivityReply in activity.capnp. To MDT0, or with notices to any MDT, at any feature level.
 
   # ---- clones, from feature level 7 on (docs/design/snapshots.md) ----
 

@@ -39,12 +39,14 @@ bool LossLedger::Site::isWitness(int process) const {
   return witnesses && std::ranges::binary_search(*witnesses, process);
 }
 
-// A script's commands are younger than the loss, but their process group is not.
+// A script's commands are younger than the loss, but their process group is not. `timeout`
+// starts a group of its own, but stays in the script's session.
 bool LossLedger::Site::isDueTo(CallingProcess caller) const {
   if (!isReported) return true;
   if (std::chrono::seconds(secondsSinceBoot() - seconds) > kWitnessTime) return false;
   if (isWitness(caller.id)) return !toldProcesses.contains(caller.id);
-  return isWitness(caller.group) && !toldGroups.contains(caller.group);
+  if (isWitness(caller.group)) return !toldGroups.contains(caller.group);
+  return isWitness(caller.session) && !toldSessions.contains(caller.session);
 }
 
 LossLedger::Site* LossLedger::find(InodeId id) {
@@ -68,12 +70,14 @@ LossLedger::Site& LossLedger::renew(InodeId id, Part part) {
   if (site.isReported) site.logged = Logged::kNot;
   site.parts |= part;
   site.seconds = secondsSinceBoot();
+  site.number = static_cast<uint32_t>(count_);
   site.location.source = std::min(site.location.source, LocationSource::kLastSeen);
   site.refusedAt = kNoInode;
   site.isReported = false;
   site.listedAt.reset();
   site.toldProcesses.clear();
   site.toldGroups.clear();
+  site.toldSessions.clear();
   record(id, site);
   return site;
 }
@@ -123,6 +127,7 @@ bool LossLedger::tell(InodeId id, CallingProcess caller) {
   if (site == nullptr || !site->isDueTo(caller)) return false;
   if (site->isWitness(caller.id)) site->toldProcesses.insert(caller.id);
   if (site->isWitness(caller.group)) site->toldGroups.insert(caller.group);
+  if (site->isWitness(caller.session)) site->toldSessions.insert(caller.session);
   site->isReported = true;
   record(id, *site);
   return true;
@@ -284,6 +289,7 @@ void LossLedger::adopt(InodeId lost, InodeId made, const Site& parent) {
   site.isReported = parent.isReported;
   site.toldProcesses = parent.toldProcesses;
   site.toldGroups = parent.toldGroups;
+  site.toldSessions = parent.toldSessions;
   record(made, site);
   for (auto& [name, entry] : site.entries) {
     if (entry.made != kNoInode) origins_[entry.made] = {made, name};
@@ -292,32 +298,40 @@ void LossLedger::adopt(InodeId lost, InodeId made, const Site& parent) {
 }
 
 void LossLedger::noteEntryChanged(EntryName entry, InodeId directory, uint64_t before) {
-  const MutexLock lock(mutex_);
+  MutexLock lock(mutex_);
   if (const Entry* lost = find(entry); lost == nullptr || lost->number > before) return;
   Site& site = sites_.at(entry.directory);
   const InodeId made = eraseEntry(site, site.entries.find(entry.name));
   const Site* below = find(made);
-  if (below == nullptr) return;
-  const bool exists = below->location.source == LocationSource::kMds;
-  if (directory != kNoInode && !exists && !below->entries.empty() && !sites_.contains(directory))
-    adopt(made, directory, site);
-  else if (below->location.source == LocationSource::kGone)
-    erase(made);
+  if (below != nullptr && below->location.source != LocationSource::kMds) {
+    if (directory != kNoInode && !below->entries.empty() && !sites_.contains(directory))
+      adopt(made, directory, site);
+    else if (below->location.source == LocationSource::kGone)
+      erase(made);
+  }
+  lock.unlock();
+  repairListener_();
 }
 
 // If its creation was in doubt, the MDS has it after all.
 void LossLedger::noteEmptied(InodeId file) {
-  const MutexLock lock(mutex_);
+  MutexLock lock(mutex_);
+  if (!origins_.contains(file) && !sites_.contains(file)) return;
   if (const auto origin = origins_.find(file); origin != origins_.end()) {
     Site& site = sites_.at(origin->second.first);
     eraseEntry(site, site.entries.find(origin->second.second));
   }
   if (const Site* site = find(file); site != nullptr && site->parts == kData) erase(file);
+  lock.unlock();
+  repairListener_();
 }
 
 void LossLedger::noteRemoved(InodeId inode) {
-  const MutexLock lock(mutex_);
+  MutexLock lock(mutex_);
+  if (!sites_.contains(inode)) return;
   erase(inode);
+  lock.unlock();
+  repairListener_();
 }
 
 void LossLedger::expire() {
@@ -364,6 +378,24 @@ void LossLedger::setLocation(InodeId inode, Location location) {
   if (site == nullptr || location.source < site->location.source) return;
   if (location.source == LocationSource::kGone && site->entries.empty()) return erase(inode);
   site->location = std::move(location);
+}
+
+std::vector<LossLedger::Notice> LossLedger::notices(std::chrono::seconds age) const {
+  const MutexLock lock(mutex_);
+  const int64_t oldest = secondsSinceBoot() - age.count();
+  std::vector<Notice> found;
+  for (const auto& [id, site] : sites_) {
+    if (id == kAnywhere || !site.isIncomplete() || site.seconds < oldest ||
+        site.location.source == LocationSource::kGone)
+      continue;
+    // The numbers start over when the client restarts. No stamp is 0.
+    const uint64_t stamp = (static_cast<uint64_t>(site.seconds + 1) << 32U) | site.number;
+    found.push_back({id, stamp});
+    for (InodeId below = id; const InodeId above : site.location.ancestors)
+      if (std::exchange(below, above).birthMdt() != above.birthMdt())
+        found.push_back({above, stamp});
+  }
+  return found;
 }
 
 // It does not begin with a slash if the path is unknown.

@@ -22,7 +22,7 @@ namespace trainfs::client {
 
 // The caller of an operation. 0: unknown.
 struct CallingProcess {
-  int id = 0, group = 0;
+  int id = 0, group = 0, session = 0;
 };
 
 // Where an inode is.
@@ -53,8 +53,9 @@ class LossLedger {
   using Witnesses = std::shared_ptr<const std::vector<int>>;
 
   explicit LossLedger(RecordFile* records) : records_(records) {}
-  // Both come before any other call. `listener` runs after each loss, maybe under an inode's mutex.
+  // These come before any other call. The listeners may run under an inode's mutex.
   void onLoss(std::function<void()> listener) { listener_ = std::move(listener); }
+  void onRepair(std::function<void()> listener) { repairListener_ = std::move(listener); }
   void inherit(const Witnesses& witnesses);
 
   bool isEmpty() const { return size_ == 0; }
@@ -116,6 +117,13 @@ class LossLedger {
   // Those that can still fail a rename, beginning with the ones below `directory`.
   std::vector<InodeId> guarding(InodeId directory, size_t most) const;
   void setLocation(InodeId inode, Location location);
+  // The inodes that should fail a rename by another client, for losses up to that age. An MDT knows
+  // only its own part of a path, so each loss also adds its lowest ancestor in each further part.
+  struct Notice {
+    InodeId inode;
+    uint64_t stamp;  // higher for a later loss
+  };
+  std::vector<Notice> notices(std::chrono::seconds age) const;
   // Describes each loss once, and once more if its path was unknown then.
   std::vector<std::string> takeUnlogged();
 
@@ -134,12 +142,13 @@ class LossLedger {
     uint8_t parts = 0;
     Entries entries;
     int64_t seconds = 0;  // of the last loss
+    uint32_t number = 0;  // count() before it
     Location location;
     InodeId refusedAt;  // neither this inode nor those above it fail another rename
     bool isReported = false;
     std::optional<int64_t> listedAt;
     Witnesses witnesses;
-    std::set<int> toldProcesses, toldGroups;  // only witnesses
+    std::set<int> toldProcesses, toldGroups, toldSessions;  // only witnesses
     Logged logged = Logged::kNot;
     Recorded<LostChangeRecord> record;
 
@@ -168,7 +177,7 @@ class LossLedger {
   void record(EntryName name, Entry& entry);
 
   RecordFile* const records_;
-  std::function<void()> listener_ = [] {};
+  std::function<void()> listener_ = [] {}, repairListener_ = [] {};
   std::atomic<size_t> size_{0};
   std::atomic<uint64_t> count_{0};
   std::atomic<bool> hasRefusedTargets_{false};

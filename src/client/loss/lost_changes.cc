@@ -12,7 +12,9 @@ LostChanges::LostChanges(MdsClient& mds, Inodes& inodes, Alarms& alarms, Statist
     : inodes_(inodes),
       ledger_(inodes.lossLedger()),
       alarms_(alarms),
-      locator_(mds, inodes, alarms) {
+      locator_(mds, inodes, alarms),
+      announcer_(mds, ledger_, alarms) {
+  ledger_.onRepair([this] { announceSoon(); });
   ledger_.onLoss([this, &statistics] {
     ++statistics.lostChanges;
     locateSoon();
@@ -69,6 +71,7 @@ void LostChanges::locateSoon() {
   alarms_.after(kGatherTime, [this] {
     const uint64_t count = ledger_.count();
     locateAll(ledger_.unlocated(LossLedger::kLossesMax), [this, count] {
+      announcer_.announce();
       log();
       isLocating_ = false;
       if (ledger_.count() != count) locateSoon();
@@ -76,9 +79,28 @@ void LostChanges::locateSoon() {
   });
 }
 
+// The notices depend on the locations. A client that has stopped drops `next`.
+void LostChanges::announce(InodeId file, std::function<void()> next) {
+  auto inodes = file == kNoInode
+                    ? ledger_.unlocated(LossLedger::kLossesMax, Location::Source::kUnknown)
+                    : std::vector{file};
+  locateAll(std::move(inodes), [this, next = std::move(next)] {
+    announcer_.announce(makeWaiter([this, next] { alarms_.after({}, next); }));
+  });
+}
+
+void LostChanges::announceSoon() {
+  if (ledger_.count() == 0 || isAnnouncing_.exchange(true)) return;
+  alarms_.after({}, [this] {
+    isAnnouncing_ = false;
+    announce(kNoInode, [] {});
+  });
+}
+
 void LostChanges::tick() {
   ledger_.expire();
-  if (!ledger_.unlocated(1).empty()) locateSoon();
+  if (ledger_.isEmpty()) return announcer_.announce();
+  locateSoon();  // It also logs the losses that a call has located.
 }
 
 void LostChanges::log() {

@@ -1,5 +1,5 @@
-// Enters lost batches into the LossLedger, finds out where its losses are, and logs their paths.
-// Thread-safe.
+// Enters lost batches into the LossLedger, finds out where its losses are, and tells the log and
+// the MDTs. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -11,6 +11,7 @@
 
 #include "client/base/statistics.h"
 #include "client/loss/inode_locator.h"
+#include "client/loss/loss_announcer.h"
 #include "trainfs/base/mutex.h"
 #include "trainfs/protocol/batch.h"
 
@@ -35,7 +36,12 @@ class LostChanges {
   // reply. Those that it has below `directory` are checked first, because others may have moved
   // them.
   void locate(InodeId directory, std::function<void()> next);
-  // Asks again for the locations that are missing, and drops old losses.
+  // Runs `next` when other clients' renames fail for the file's loss, as far as the MDTs reply.
+  // kNoInode stands for all losses.
+  void announce(InodeId file, std::function<void()> next);
+  // For a new leader or session, which has none of the notices.
+  void announceSoon();
+  // Asks again for the locations that are missing, repeats the notices, and drops old losses.
   void tick();
 
   // For `tfs health`.
@@ -55,8 +61,9 @@ class LostChanges {
   LossLedger& ledger_;
   Alarms& alarms_;
   InodeLocator locator_;
+  LossAnnouncer announcer_;
   std::function<std::vector<int>()> listProcesses_;
-  std::atomic<bool> isLocating_{false};
+  std::atomic<bool> isLocating_{false}, isAnnouncing_{false};
   mutable Mutex mutex_;
   Summary summary_ GUARDED_BY(mutex_);
 };

@@ -1,1 +1,1 @@
-client_core_sources += files('inode_locator.cc', 'lost_changes.cc')
+client_core_sources += files('inode_locator.cc', 'loss_announcer.cc', 'lost_changes.cc')

@@ -39,7 +39,8 @@ class CallContext {
   // These decide who is told of a lost change. 0: unknown.
   virtual int processId() const { return 0; }
   virtual int processGroup() const { return 0; }
-  CallingProcess process() const { return {processId(), processGroup()}; }
+  virtual int processSession() const { return 0; }
+  CallingProcess process() const { return {processId(), processGroup(), processSession()}; }
   // Like hasGivenUp(), but slow and exact.
   virtual bool isKilled() const { return hasGivenUp(); }
   // False for the close that the kernel makes when a process exits or executes a program.

@@ -82,6 +82,17 @@ Status takeCloseError(const CallContext& call, const FileHandle& handle, HandleU
   return status;
 }
 
+// A writer may ignore the result of its close, and tell another node to publish the file.
+void afterAnnouncedLoss(Client& client, const FileHandle& handle, auto next) {
+  if (client.inodes().lossLedger().isEmpty()) return next();
+  Inode& inode = *handle.inode;
+  MutexLock lock(inode.mutex);
+  const Status whole = inode.losses.since(*handle.losses);
+  lock.unlock();
+  if (whole) return next();
+  client.lostChanges().announce(inode.id, std::move(next));
+}
+
 // The process may have stored into a mapping of the file, so this waits briefly for those pages. A
 // reader may have lost a lock.
 void flushForNonWriter(Client& client, const FileHandle& handle, Answer<Done> answer) {
@@ -273,11 +284,13 @@ void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, An
       handle.writing ? handle.users->roleOf(call->processId()) : HandleUsers::Role::kBystander;
   if (role == HandleUsers::Role::kBystander)
     return flushForNonWriter(client, handle, std::move(unlock));
-  client.files().syncs().flush(handle.inode, true, nullptr,
-                               [call, handle, role, unlock = std::move(unlock)](Status flushed) {
-                                 const Status whole = takeCloseError(*call, handle, role);
-                                 unlock(whole ? flushed : whole);
-                               });
+  auto finish = [call, handle, role, unlock = std::move(unlock)](Status flushed) {
+    afterAnnouncedLoss(call->client(), handle, [=] {
+      const Status whole = takeCloseError(*call, handle, role);
+      unlock(whole ? flushed : whole);
+    });
+  };
+  client.files().syncs().flush(handle.inode, true, nullptr, std::move(finish));
 }
 
 void sync(const CallPtr& call, const FileHandle& handle, Answer<Done> answer) {

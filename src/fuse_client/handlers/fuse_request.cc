@@ -250,6 +250,10 @@ int Request::processGroup() const {
   return caller_ == 0 ? 0 : std::max(getpgid(caller_), 0);
 }
 
+int Request::processSession() const {
+  return caller_ == 0 ? 0 : std::max(getsid(caller_), 0);
+}
+
 bool Request::isKilled() const {
   return answered() || callerState(caller_).killed;
 }

@@ -104,6 +104,7 @@ class Request final : public CallContext,
   Identity identityWithGroups() override;
   int processId() const override;
   int processGroup() const override;
+  int processSession() const override;
   bool isKilled() const override;
   bool seesResult() const override;
   // See SecondTries.

@@ -30,8 +30,10 @@ bool Process::Call::hasCause() const {
   if (error_ == ESTALE || error_ == ENOENT)
     return namesRemovedInode() || mount_.mayHaveLost(begunAt);
   if (error_ != EIO) return false;
-  // The MDS fails a rename above the directories that an evicted client has held.
-  if (kind_.index == Counted("rename").index && process_.model_.hasAnyMountLost()) return true;
+  // The MDS fails a rename of what another client may have lost changes in.
+  const bool renames =
+      kind_.index == Counted("rename").index || kind_.index == Counted("exchange").index;
+  if (renames && process_.model_.hasAnyMountLost()) return true;
   return mount_.crashedAt > begunAt || mount_.mayHaveLost(0);
 }
 

@@ -184,10 +184,10 @@ class EvictionFault(JobFault):
         self.run.counts["locks-taken-twice"] += len(member.rival_locks)
 
     def check_rival_renames(self) -> None:
-        """The MDS guards the directories that the client has held, until a failover or the client's own rename."""
+        """The MDS guards the directories that the client has held or announced, until the client's own rename."""
         for member, losses in self.losses.items():
             renamed = {call.path for call in member.calls() if call.verb == "rename"}
-            left = [lost for lost in losses if lost.verb != "write" and lost.path.split("/")[0] not in renamed]
+            left = [lost for lost in losses if lost.path.split("/")[0] not in renamed]
             if member.visit(RIVAL_MOUNT, "move"):
                 self.run.counts["refused-rival-renames"] += 1
             elif left and self.count_leaders() == self.leaders_before:

@@ -34,6 +34,24 @@ TEST_CASE_METHOD(LostRank, "no process uses up another's error in a directory", 
   CHECK(ledger.refusesMoveOf(kStep, true, kJob));
 }
 
+TEST_CASE_METHOD(LostRank, "a command with its own group counts for its session", "[client]") {
+  CHECK(ledger.refusesChangeIn(kStep, kLogger));
+  CHECK(ledger.refusesChangeIn(kStep, {902, 902, 300}));
+  CHECK(!ledger.refusesChangeIn(kStep, {903, 903, 300}));
+}
+
+TEST_CASE_METHOD(LostRank, "a loss is announced until it is repaired", "[client]") {
+  constexpr std::chrono::hours kAge{1};
+  const auto first = ledger.notices(kAge);
+  CHECK(first.size() == 1);
+  ledger.add(kStep, LossLedger::kAttributes);
+  CHECK(ledger.notices(kAge).at(0).stamp > first.at(0).stamp);
+  CHECK(ledger.refusesMoveOf(kStep, true, kJob));
+  CHECK(ledger.notices(kAge).at(0).inode == kStep);
+  ledger.noteRemoved(kStep);
+  CHECK(ledger.notices(kAge).empty());
+}
+
 TEST_CASE_METHOD(LostRank, "a rename further up leaves the error for one below", "[client]") {
   CHECK(!ledger.refusesMoveOf(kElsewhere, true, kJob));
   for (const InodeId directory : {kRun, kStep}) {

@@ -7,12 +7,11 @@
 
 #include <cstddef>
 #include <deque>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "mds/coordination/leases/directory_tree.h"
+#include "mds/coordination/leases/rename_guards.h"
 
 namespace trainfs::mds {
 
@@ -28,33 +27,18 @@ class AbandonedHolds {
     std::set<InodeId> directories;
   };
 
-  explicit AbandonedHolds(Store& store) : store_(store), tree_(store) {}
+  explicit AbandonedHolds(RenameGuards& guards) : guards_(guards) {}
 
   void add(EndedSession session);
   void expire(kj::TimePoint now);
-  void noteMoved(InodeId inode) { tree_.noteMoved(inode); }
-  bool guardsAny() const { return !guards_.empty(); }
-
-  // False: the rename has to fail, and the log says why. The next one of `top` is admitted. A
-  // client passes its own directories, because it knows what it has lost.
-  bool admitRename(InodeId top, const std::string& clientName);
   // The latest sessions that have directories which still exist, newest first.
   std::vector<EndedSession> latest(size_t most);
 
  private:
-  bool exists(InodeId directory) const;
-  void unguard(const EndedSession& session, InodeId directory);
   void dropOldest();
 
-  Store& store_;
+  RenameGuards& guards_;
   std::deque<EndedSession> sessions_;  // oldest first
-  struct Guard {
-    std::set<const EndedSession*> sessions;
-    std::set<InodeId> refused;  // the directories at or above it whose rename has failed
-  };
-  // The directories that no rename has moved yet.
-  std::map<InodeId, Guard> guards_;
-  DirectoryTree tree_;  // of guards_
 };
 
 }  // namespace trainfs::mds

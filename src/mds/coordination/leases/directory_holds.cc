@@ -156,7 +156,11 @@ kj::Promise<void> DirectoryHolds::returnedWithin(InodeId top, SessionId by, uint
 
 void DirectoryHolds::noteMoved(InodeId inode) {
   tree_.noteMoved(inode);
-  abandoned_.noteMoved(inode);
+  guards_.noteMoved(inode);
+}
+
+void DirectoryHolds::takeLossNotices(const Session& session, activity::LossNotices notices) {
+  announced_.replace(session.id, session.clientName, std::move(notices), parts_.clock.now());
 }
 
 kj::Promise<void> DirectoryHolds::insist(InodeId directory, uint64_t number) {
@@ -191,6 +195,7 @@ void DirectoryHolds::tick() {
   const auto now = parts_.clock.now();
   std::erase_if(pausedUntil_, [&](const auto& pause) { return pause.second <= now; });
   abandoned_.expire(now);
+  announced_.expire(now);
 }
 
 }  // namespace trainfs::mds

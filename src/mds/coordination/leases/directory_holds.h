@@ -17,6 +17,7 @@
 #include "mds/base/condition.h"
 #include "mds/base/options.h"
 #include "mds/coordination/leases/abandoned_holds.h"
+#include "mds/coordination/leases/announced_losses.h"
 #include "mds/coordination/leases/directory_tree.h"
 #include "mds/coordination/leases/lease_clock.h"
 #include "mds/coordination/leases/lease_table.h"
@@ -84,9 +85,11 @@ class DirectoryHolds {
   uint64_t newestHold() const { return added_; }
   // The store may have another parent for the inode now.
   void noteMoved(InodeId inode);
+  RenameGuards& guards() { return guards_; }
   AbandonedHolds& abandoned() { return abandoned_; }
+  void takeLossNotices(const Session& session, activity::LossNotices notices);
 
-  // Frees the memory of pauses and abandoned holds that are over.
+  // Frees the memory of pauses and guards that are over.
   void tick();
 
  private:
@@ -107,7 +110,9 @@ class DirectoryHolds {
   Evict evict_;
   std::unordered_map<InodeId, Hold> holds_;
   DirectoryTree tree_{parts_.store};  // of holds_
-  AbandonedHolds abandoned_{parts_.store};
+  RenameGuards guards_{parts_.store};
+  AbandonedHolds abandoned_{guards_};
+  AnnouncedLosses announced_{guards_};
   std::map<SessionId, std::set<InodeId>> bySession_;
   std::map<QuotaOwner, std::set<InodeId>> reserving_;
   std::unordered_map<InodeId, kj::TimePoint> pausedUntil_;

@@ -1,5 +1,6 @@
 // Some directories and their ancestors on this MDT, so that those below a directory can be found
-// without a scan. Owned by the MDS event loop.
+// without a scan. A file can stand in for a directory, with its first name. Owned by the MDS event
+// loop.
 #pragma once
 
 #include <cstddef>

@@ -147,7 +147,7 @@ kj::Promise<Status> Participant::checkRename(InodeId directory, SessionId by,
     waitingRenames_.insert({{directory, clientName}, {newest, services_.timer.now() + kHoldsTimeout}});
     co_return Errno(kPlanAnew);
   }
-  if (!holds.abandoned().admitRename(directory, clientName)) co_return Errno(EIO);
+  if (!holds.guards().admitRename(directory, clientName)) co_return Errno(EIO);
   co_return Done{};
 }
 

@@ -20,6 +20,7 @@ RestrictedSession::RestrictedSession(const std::shared_ptr<Core>& core,
       operations_(core->operations),
       locks_(core->clients.locks),
       tiers_(core->relocation->tiers),
+      holds_(core->clients.leases.holds()),
       session_(std::move(session)),
       attachment_(attachment),
       ordinary_(kj::mv(ordinary)),
@@ -167,6 +168,27 @@ kj::Promise<void> RestrictedSession::holdDirectory(HoldDirectoryContext context)
     return checkHold(inquiry, directory, params.getNumbers() == 0 ? nullptr : &creator);
   };
   return check({"holdDirectory", directory, rule, setError(context)});
+}
+
+kj::Promise<void> RestrictedSession::reportActivity(ReportActivityContext context) {
+  const auto notices = activity::decodeLossNotices(context.getParams().getReport());
+  if (!notices) return forward(*arrived_);
+  return check({.serve = [this, all = *notices](Inquiry& inquiry) {
+    return serveLossNotices(inquiry, all);
+  }});
+}
+
+// As with a hold, a key affects only the trees in which it may write something.
+kj::Promise<void> RestrictedSession::serveLossNotices(Inquiry& inquiry,
+                                                      activity::LossNotices notices) {
+  const std::vector<std::pair<InodeId, uint64_t>> all(notices.begin(), notices.end());
+  notices.clear();
+  co_await decideEach(inquiry, all.size(), [&](size_t i) {
+    const auto verdict = checkData(inquiry, all[i].first, auth::kGrantWrite);
+    if (verdict.isAllowed()) notices.insert(all[i]);
+    return verdict;
+  });
+  holds_.takeLossNotices(*session_, std::move(notices));
 }
 
 // ---- names ----

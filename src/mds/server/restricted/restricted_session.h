@@ -30,9 +30,6 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> end(EndContext /*context*/) override { return forward(*arrived_); }
   kj::Promise<void> map(MapContext /*context*/) override { return forward(*arrived_); }
   kj::Promise<void> useChains(UseChainsContext /*context*/) override { return forward(*arrived_); }
-  kj::Promise<void> reportActivity(ReportActivityContext /*context*/) override {
-    return forward(*arrived_);
-  }
   kj::Promise<void> unlock(UnlockContext context) override;
   kj::Promise<void> release(ReleaseContext context) override;
   kj::Promise<void> releaseMany(ReleaseManyContext context) override;
@@ -62,6 +59,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> grant(GrantContext context) override;
   kj::Promise<void> revokeWriteGrants(RevokeWriteGrantsContext context) override;
   kj::Promise<void> reportHeat(ReportHeatContext context) override;
+  kj::Promise<void> reportActivity(ReportActivityContext context) override;
 
   kj::Promise<void> beginMove(BeginMoveContext context) override;
   kj::Promise<void> continueMove(ContinueMoveContext context) override;
@@ -124,6 +122,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> serveNames(Inquiry& inquiry, NamesContext context);
   kj::Promise<void> serveGrants(Inquiry& inquiry, GrantContext context);
   kj::Promise<void> serveHeat(Inquiry& inquiry, ReportHeatContext context);
+  kj::Promise<void> serveLossNotices(Inquiry& inquiry, activity::LossNotices notices);
   kj::Promise<void> checkMoveCall(std::string_view action, InodeId inode, uint64_t token,
                                   std::function<void(int)> refuse,
                                   std::function<void(ReplyFilter&)> finish = nullptr);
@@ -132,6 +131,7 @@ class RestrictedSession final : public rpc::Session::Server {
   Operations& operations_;
   LockService& locks_;
   TierService& tiers_;
+  DirectoryHolds& holds_;
   std::shared_ptr<Session> session_;
   const uint64_t attachment_;
   kj::Own<rpc::Session::Server> ordinary_;

@@ -140,6 +140,10 @@ class SessionRpc final : public rpc::Session::Server {
   }
   kj::Promise<void> reportActivity(ReportActivityContext context) override {
     requireLive();
+    if (auto notices = activity::decodeLossNotices(context.getParams().getReport())) {
+      clients_.leases.holds().takeLossNotices(*session_, *std::move(notices));
+      return finished();
+    }
     takeActivityReport(*leader_, activity_, osts_, *session_, context.getParams().getReport(),
                        context.getResults(capnp::MessageSize{32, 0}).getReply());
     return finished();

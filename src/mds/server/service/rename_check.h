@@ -1,4 +1,4 @@
-// Keeps the rename of a directory from publishing a tree that lacks changes of another client.
+// Keeps a rename from publishing a file or tree that lacks changes of another client.
 // docs/design/async-dirops.md, "Renames by other clients".
 #pragma once
 
@@ -10,7 +10,7 @@
 
 namespace trainfs::mds {
 
-// Set if the request renames a directory that needs a check. It resolves with 0, EIO or kPlanAnew.
+// Set if the request renames something that needs a check. It resolves with 0, EIO or kPlanAnew.
 // The request's entries must not change meanwhile, and the arguments must outlive the promise.
 std::optional<kj::Promise<int>> checkRenamedTrees(const Operations::Parts& parts, Session& session,
                                                   const ChangeRequest& request);

@@ -92,7 +92,7 @@ TEST_CASE("a refused rename leaves the error for the directories below it") {
   HeldTree tree;
   tree.awaitEviction();
   CHECK(tree.rename(tree.b, "step") == EIO);
-  CHECK(!tree.held().abandoned().admitRename(tree.rank(), "b"));
+  CHECK(!tree.held().guards().admitRename(tree.rank(), "b"));
 }
 
 TEST_CASE("an abandoned hold fails no rename") {
@@ -119,6 +119,21 @@ TEST_CASE("an abandoned hold fails no rename") {
     tree.held().abandoned().expire(tree.fixture.timer.now() + AbandonedHolds::kLifetime);
     CHECK(tree.rename(tree.b, "step") == 0);
   }
+}
+
+TEST_CASE("announced losses are limited in number and time") {
+  HeldTree tree;
+  RenameGuards& guards = tree.held().guards();
+  AnnouncedLosses announced(guards);
+  const kj::TimePoint now = tree.fixture.timer.now();
+  announced.replace({1}, "a", {{tree.other(), 1}}, now);
+  CHECK(guards.contains(tree.other()));
+  for (uint64_t i = 0; i < AnnouncedLosses::kSessionsMax; ++i)
+    announced.replace({2 + i}, "a", {{tree.step(), 1}}, now + (1 * kj::SECONDS));
+  CHECK(!guards.contains(tree.other()));
+  CHECK(guards.contains(tree.step()));
+  announced.expire(now + (2 * kj::HOURS));
+  CHECK(guards.empty());
 }
 
 TEST_CASE("a hold is refused only while another client may cache much file data") {
