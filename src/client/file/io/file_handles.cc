@@ -119,15 +119,14 @@ void FileHandles::releaseInTurn(const InodePtr& inode) {
 
 void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
   if (staysOpenForLateChanges(inode)) return;
-  bool report, hasChanges;
+  bool report;
   {
     const MutexLock lock(inode->mutex);
     if (inode->open.hasWriters()) return;  // opened again meanwhile
     // With nothing to report, the release ends the writing, but it waits for the readers. Each
     // fsync has reported the size. Only this report has the allocated bytes of a sparse file.
-    hasChanges = inode->unreported.any();
-    report = hasChanges || (inode->open.told() >= OpenState::Told::kWriting &&
-                            (inode->open.hasHandles() || inode->isUnmeasured()));
+    report = inode->unreported.any() || (inode->open.told() >= OpenState::Told::kWriting &&
+                                         (inode->open.hasHandles() || inode->isUnmeasured()));
   }
   if (!report) return releaseIfClosed(inode, std::move(pass));
   reports_.measure(inode, [=, this](Measured measured) {
@@ -136,9 +135,10 @@ void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
       reports_.send(inode, false, measured, MdsClient::Urgency::kOrdinary,
                     [=, this](Status status) {
                       (void)syncPass;
-                      if (!status && hasChanges) {
+                      if (!status) {
                         const MutexLock lock(inode->mutex);
-                        inode->losses.addForHandles();
+                        // An fsync may have reported the changes while this waited.
+                        if (inode->unreported.any()) inode->losses.addForHandles();
                       }
                       releaseIfClosed(inode, pass);
                     });
