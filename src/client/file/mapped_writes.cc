@@ -82,7 +82,8 @@ void MappedWrites::finish(const WritePtr& write) {
   auto& inode = *write->inode;
   const size_t bytes = write->data.size();
   const int error = write->error;
-  if (!answer && error != 0) {
+  // The kernel marks the pages clean also after an error, and nobody may ever see that error.
+  if (error != 0) {
     spdlog::error("file {:x}: write-back of {} mapped bytes at offset {} failed: {}",
                   inode.id.value, bytes, write->offsetBytes, std::strerror(error));
     const MutexLock inodeLock(inode.mutex);

@@ -19,7 +19,7 @@ class MappedWrites {
 
   MappedWrites(FileWrites& writes, Alarms& alarms) : writes_(writes), alarms_(alarms) {}
 
-  // Copies the data. A failure after the answer is among the inode's losses.
+  // Copies the data. A failure is among the inode's losses.
   void write(const InodePtr& inode, uint64_t offsetBytes, std::span<const std::byte> data,
              Answer<size_t> answer);
   // True if the OSTs have everything that was answered.

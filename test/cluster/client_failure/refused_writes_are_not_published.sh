@@ -12,7 +12,7 @@ at_exit+=("umount -l $cluster/ost0")
 up_options=(--mdts 2)
 start_cluster 1 "$other"
 minicluster mount "$writer" -o "key=$(make_key user --uid 1000 --gid 1000)" >/dev/null
-trees=(tree file split foreign rewritten removed restarted unmounted)
+trees=(tree file split mapped foreign rewritten removed restarted unmounted)
 for tree in "${trees[@]}"; do
   "$tfs" mkdir -i 0 "$other/$tree"
   "$tfs" mkdir -i "$([[ $tree =~ split|foreign ]] && echo 1 || echo 0)" "$other/$tree/rank"
@@ -25,13 +25,15 @@ fails_once() {
   fails_with "Input/output error" rename "$1"
   rename "$1"
 }
+fill_ost() { mount -o "remount,nr_inodes=$(df --output=iused "$cluster/ost0" | tail -1 | tr -d ' ')" "$cluster/ost0"; }
+free_ost() { mount -o remount,nr_inodes=10000 "$cluster/ost0"; }
 # The first writes get a space grant. Then the shell's write is buffered, and the shell does not check its close.
 try_to_lose_write() { # DIRECTORY
   local status=0
   for _ in 1 2; do echo grant >>"$1/log"; done
-  mount -o "remount,nr_inodes=$(df --output=iused "$cluster/ost0" | tail -1 | tr -d ' ')" "$cluster/ost0"
+  fill_ost
   echo weights >"$1/shard" || status=$?
-  mount -o remount,nr_inodes=10000 "$cluster/ost0"
+  free_ost
   [ "$status" = 0 ] || rm -f "$1/shard"
   return "$status"
 }
@@ -43,6 +45,18 @@ lose_write file
 fails_once file/rank/shard
 lose_write split
 fails_once split
+
+echo "-- stores into a mapping"
+fill_ost
+python3 -c '
+import mmap, os, sys
+file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
+os.ftruncate(file, 7)
+mmap.mmap(file, 7).write(b"weights")' "$writer/mapped/rank/shard"
+until_true 60 grep -q "lost change: /mapped/rank/shard" "$cluster/log/client1.log"
+free_ost
+lose_write split.done # Its close waits for all notices.
+fails_once mapped
 
 echo "-- the MDS ignores the notice of a directory that the key may not write"
 lose_write foreign
