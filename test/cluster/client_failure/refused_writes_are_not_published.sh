@@ -32,7 +32,7 @@ try_to_lose_write() { # DIRECTORY
   local status=0
   for _ in 1 2; do echo grant >>"$1/log"; done
   fill_ost
-  echo weights >"$1/shard" || status=$?
+  echo weights >"$1/shard" || status=1
   free_ost
   [ "$status" = 0 ] || rm -f "$1/shard"
   return "$status"

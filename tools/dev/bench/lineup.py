@@ -106,7 +106,10 @@ def with_release(systems: dict[str, Factory], release: str, site: Site | None) -
     if SERVERS in systems:
         twins[SERVERS] = systems[SERVERS]
     if site:
-        twins = {SITE: partial(SiteTrainfs, site=site), SYNCHRONOUS: partial(SiteTrainfs, site=site, write_behind=False)}
+        twins = {
+            SITE: partial(SiteTrainfs, site=site),
+            SYNCHRONOUS: partial(SiteTrainfs, site=site, write_behind=False),
+        }
     if not twins.keys() & systems.keys():
         raise BenchError(f"--release needs one of these systems: {', '.join(twins)}")
     label, build = ("build", os.path.abspath(release)) if "/" in release else (release, build_release(release))
