@@ -1,6 +1,8 @@
 #include "client_sim/model/call.h"
 
+#include <array>
 #include <cstring>
+#include <utility>
 
 namespace trainfs::client_sim {
 
@@ -34,7 +36,10 @@ bool Process::Call::hasCause() const {
   const bool renames =
       kind_.index == Counted("rename").index || kind_.index == Counted("exchange").index;
   if (renames && process_.model_.hasAnyMountLost()) return true;
-  return mount_.crashedAt > begunAt || mount_.mayHaveLost(0);
+  if (mount_.crashedAt > begunAt || mount_.mayHaveLost(0)) return true;
+  constexpr std::array<Counted, 5> kCopies{"create", "mkdir", "symlink", "open", "truncate"};
+  return std::ranges::count(kCopies, kind_.index, &Counted::index) != 0 &&
+         std::exchange(process_.isCopyRefused_, false);
 }
 
 bool Process::Call::end(int error, std::initializer_list<int> expected, Return returns) {

@@ -194,6 +194,7 @@ bool Process::rename(const Name& from, const Name& to, bool exchanges) {
       model_.possibleValues(source.fact, call.begunAt, caller_.pid) == std::vector{moved.value} &&
       model_.possibleValues(target.fact, call.begunAt, caller_.pid) == std::vector{replaced->value};
   call.end(error, {ENOENT, ENOTEMPTY});
+  isCopyRefused_ |= error == EIO;
   if (isKnown) {
     source.value = exchanges ? replaced->value : 0;
     target.value = moved.value;

@@ -65,6 +65,7 @@ class Process {
   Job& job_;
   Model& model_;
   Caller caller_;
+  bool isCopyRefused_ = false;  // A rename has failed, so one attempt to copy instead may fail too.
 };
 
 }  // namespace trainfs::client_sim
