@@ -17,7 +17,7 @@ from .faults import Fault, Outage
 GONE = "No such file|Stale file handle"
 RACES = {
     "load": GONE,
-    "release": f"{GONE}|open for writing|export it first|being moved",
+    "release": f"{GONE}|open for writing|export it first|being moved|no longer the current version",
     "export": rf"{GONE}|open for writing|changed during the export|/{linked.BOTH}\d.*(conflict|deleted during)",
 }
 

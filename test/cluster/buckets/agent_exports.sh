@@ -129,3 +129,17 @@ delete_object renamed
 "$tfs" bucket refresh "$data" 2>conflicts
 grep -q "renamed.*exported object is gone" conflicts || fail "no conflict: $(cat conflicts)"
 expect four cat "$data/renamed"
+fails_with "no longer the current version" "$tfs" hsm_release "$data/renamed"
+for name in renamed lost; do put_object $name <(echo foreign); done # The first may have its name on another MDT.
+"$tfs" bucket refresh "$data" 2>conflicts
+expect 2 grep -c "exported object was overwritten" conflicts
+expect lost cat "$data/lost"
+fails_with "no longer the current version" "$tfs" hsm_release "$data/renamed"
+expect four cat "$data/renamed"
+
+echo "-- nor does a release drop that of a snapshot"
+"$tfs" hsm_release "$data/old0"
+"$tfs" snapshot create "$data" kept
+"$tfs" bucket load "$data/.snapshots/kept/old0"
+put_object old0 <(echo newer)
+fails_with "no longer the current version" "$tfs" hsm_release "$data/.snapshots/kept/old0"

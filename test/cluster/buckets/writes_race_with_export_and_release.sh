@@ -106,6 +106,7 @@ expect_soon 1 s3_count held
 delete_object a
 echo ours >"$data/a"
 until_true 60 "$tfs" bucket export "$data/a"
+until_true 60 "$tfs" hsm_release "$data/a" # Now only the MDS keeps the refresh from replacing it.
 s3_clear
 wait $!
 expect ours cat "$data/a"

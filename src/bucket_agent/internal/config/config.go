@@ -40,7 +40,9 @@ type Bucket struct {
 	CredentialsFile, Profile string
 	Anonymous                bool
 	InstanceMetadata         bool
+	RequesterPays            bool
 	Export                   bool
+	SSE, SSEKMSKeyID         string
 	RefreshEvery             time.Duration // 0: never
 	Timeout                  time.Duration
 	Requests, MemoryBytes    int64
@@ -76,6 +78,9 @@ func (b *Bucket) settings(directory string) settings {
 		"path-style":        into(&b.PathStyle, parseBoolean),
 		"credentials-file":  into(&b.CredentialsFile, pathBelow(directory)),
 		"profile":           into(&b.Profile, func(text string) (string, error) { return text, nil }),
+		"requester-pays":    into(&b.RequesterPays, parseBoolean),
+		"sse":               into(&b.SSE, parseSSE),
+		"sse-kms-key-id":    into(&b.SSEKMSKeyID, parseKMSKey),
 		"anonymous":         into(&b.Anonymous, parseBoolean),
 		"instance-metadata": into(&b.InstanceMetadata, parseBoolean),
 		"export":            into(&b.Export, parseBoolean),
@@ -196,6 +201,10 @@ func parseBucket(name string, value any, directory string) (Bucket, error) {
 		return bucket, errors.New("anonymous excludes credentials-file, profile and instance-metadata")
 	case bucket.InstanceMetadata && bucket.CredentialsFile != "":
 		return bucket, errors.New("instance-metadata excludes credentials-file")
+	case bucket.Anonymous && bucket.RequesterPays:
+		return bucket, errors.New("requester-pays needs credentials; remove anonymous")
+	case bucket.SSEKMSKeyID != "" && !strings.HasPrefix(bucket.SSE, "aws:kms"):
+		return bucket, errors.New(`sse-kms-key-id needs sse = "aws:kms" or "aws:kms:dsse"`)
 	}
 	return bucket, nil
 }

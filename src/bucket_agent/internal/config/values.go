@@ -127,6 +127,22 @@ func parseLogLevel(text string) (string, error) {
 	return level, nil
 }
 
+func parseSSE(text string) (string, error) {
+	for _, known := range []string{"", "AES256", "aws:kms", "aws:kms:dsse"} {
+		if strings.EqualFold(text, known) {
+			return known, nil
+		}
+	}
+	return "", fmt.Errorf("%q is not one of AES256, aws:kms, aws:kms:dsse", text)
+}
+
+func parseKMSKey(text string) (string, error) {
+	if len(text) > 2048 || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "", errors.New("the ID, alias or ARN of a key has at most 2,048 ASCII characters, and no spaces")
+	}
+	return text, nil
+}
+
 func parseName(text string) (string, error) {
 	if text != "" && !bucketName.MatchString(text) {
 		return "", fmt.Errorf("%q must have at most 64 letters, digits and characters of '._-'", text)

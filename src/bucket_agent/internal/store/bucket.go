@@ -23,6 +23,7 @@ import (
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/logging"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"trainfs/bucket_agent/internal/config"
 	"trainfs/bucket_agent/internal/limit"
@@ -49,6 +50,7 @@ type Object struct {
 	Modified           time.Time
 	IsArchived         bool              // only from Head
 	Metadata           map[string]string // likewise
+	usesKMS            bool              // likewise
 }
 
 // Reserve returns by how much blocked readers may exceed a limit.
@@ -83,6 +85,9 @@ func Open(settings config.Bucket) (*Bucket, error) {
 		}
 		if !settings.Anonymous {
 			o.Credentials, o.HTTPSignerV4 = markedProvider{sdk.Credentials}, &signer{}
+		}
+		if settings.RequesterPays {
+			o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("X-Amz-Request-Payer", "requester"))
 		}
 		// Uploads have Content-MD5, which more servers know than the SDK's newer checksums.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
@@ -174,7 +179,7 @@ func (r *request) end(err error) error {
 	failure := b.classify(r.key, err)
 	metrics.Failures.WithLabelValues(b.Name, string(failure.Reason)).Inc()
 	if failure.Reason == Denied && r.isWrite { // Read-only credentials still serve all reads.
-		return &Error{Denied, failure.Message + "; an export needs the right to write, s3:PutObject"}
+		return &Error{Reason: Denied, Message: failure.Message + "; an export needs the right to write, s3:PutObject, and some policies need the key sse"}
 	}
 	switch failure.Reason {
 	case Denied, Unavailable, Misconfigured:
@@ -193,27 +198,6 @@ func call[T any](ctx context.Context, b *Bucket, rank limit.Rank, kind, key stri
 	}
 	output, err := send(r)
 	return output, r.end(err)
-}
-
-// Pause returns false if the context ends first.
-func Pause(ctx context.Context, duration time.Duration) bool {
-	select {
-	case <-time.After(duration):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func backoff(failures int) time.Duration { return min(100*time.Millisecond<<failures, 5*time.Second) }
-
-// persist repeats a step of a long task while the bucket is unavailable.
-func persist(ctx context.Context, attempts int, step func() error) error {
-	for failures := 1; ; failures++ {
-		if err := step(); !Is(err, Unavailable) || failures == attempts || !Pause(ctx, backoff(failures)) {
-			return err
-		}
-	}
 }
 
 // One pool for each power of two up to 16 MiB.

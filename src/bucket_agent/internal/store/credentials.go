@@ -116,6 +116,11 @@ func (s *signer) SignHTTP(ctx context.Context, credentials aws.Credentials, requ
 	}
 	inner := s.inner
 	s.mutex.Unlock()
+	// Google Cloud Storage and some proxies rewrite this header before the signature is checked.
+	if encoding := request.Header.Get(acceptEncoding); encoding != "" {
+		request.Header.Del(acceptEncoding)
+		defer request.Header.Set(acceptEncoding, encoding)
+	}
 	return inner.SignHTTP(ctx, credentials, request, payloadHash, service, region, now, options...)
 }
 

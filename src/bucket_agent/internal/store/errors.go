@@ -33,8 +33,9 @@ var errnos = map[Reason]syscall.Errno{Unavailable: syscall.EHOSTUNREACH, Denied:
 // Error is a failure of the bucket. Its message names the bucket and the key. It does not wrap its
 // errno, so that errors.Is finds only those of the file system.
 type Error struct {
-	Reason  Reason
-	Message string
+	Reason      Reason
+	Message     string
+	isTemporary bool // The server throttles, or a token has expired.
 }
 
 func (e *Error) Error() string        { return e.Message }
@@ -46,7 +47,13 @@ func Is(err error, reason Reason) bool {
 }
 
 func (b *Bucket) failure(reason Reason, key, format string, args ...any) *Error {
-	return &Error{reason, b.Describe(key) + ": " + fmt.Sprintf(format, args...)}
+	return &Error{Reason: reason, Message: b.Describe(key) + ": " + fmt.Sprintf(format, args...)}
+}
+
+func (b *Bucket) temporary(key, format string, args ...any) *Error {
+	failure := b.failure(Unavailable, key, format, args...)
+	failure.isTemporary = true
+	return failure
 }
 
 func (b *Bucket) changed(key string) *Error {
@@ -109,15 +116,17 @@ func (b *Bucket) classifyResponse(key string, response *smithyhttp.ResponseError
 		return b.failure(Archived, key, "the object is archived; restore it in S3 first (%s)", code)
 	case status == http.StatusNotImplemented:
 		return b.failure(Unsupported, key, "%s does not support the request (%s)", b.Server(), detail)
-	case code == "SlowDown" || status == http.StatusTooManyRequests:
-		return b.failure(Unavailable, key, "%s throttles requests (%s)", b.Server(), detail)
-	case status >= 500 || status == http.StatusRequestTimeout || code == "RequestTimeout" || code == "ExpiredToken" ||
+	case code == "SlowDown" || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
+		return b.temporary(key, "%s throttles requests (%s)", b.Server(), detail)
+	case code == "ExpiredToken" || code == "TokenRefreshRequired":
+		return b.temporary(key, "the session token has expired; renew it in %s (%s)", cmp.Or(b.CredentialsFile, "the agent's environment"), code)
+	case status >= 500 || status == http.StatusRequestTimeout || code == "RequestTimeout" ||
 		code == "RequestTimeTooSkewed" || code == "ConditionalRequestConflict":
 		return b.failure(Unavailable, key, "%s has failed (%s)", b.Server(), detail)
 	case code == "InvalidAccessKeyId" || code == "SignatureDoesNotMatch" || code == "InvalidToken":
 		return b.failure(Denied, key, "the credentials are wrong; check %s (%s)", cmp.Or(b.CredentialsFile, "the agent's environment"), code)
 	case status == http.StatusForbidden || status == http.StatusUnauthorized:
-		return b.failure(Denied, key, "access is denied; check the credentials and the bucket's policy (%s)", detail)
+		return b.failure(Denied, key, "access is denied; check the credentials and the bucket's policy, and whether it needs requester-pays (%s)", detail)
 	case status == http.StatusNotFound:
 		return b.failure(Missing, key, "the object or its version no longer exists; run tfs bucket refresh")
 	case status == http.StatusPreconditionFailed || status == http.StatusRequestedRangeNotSatisfiable:

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"slices"
@@ -17,8 +18,9 @@ import (
 )
 
 const (
-	pageKeys     = 1000
-	pageAttempts = 3 // each with the SDK's retries
+	pageKeys = 1000
+	// RefreshAttempts applies to each request of a refresh, in addition to the SDK's retries.
+	RefreshAttempts = 3
 )
 
 // Versioning is what the agent can use of a bucket's versioning.
@@ -29,15 +31,19 @@ type Versioning struct {
 }
 
 // Ping checks the endpoint, the credentials and the bucket with one small listing.
-// The prefix's own folder marker and the agent's marker do not count as objects.
-func (b *Bucket) Ping(ctx context.Context, rank limit.Rank) (isEmpty bool, err error) {
+// It returns the key of an object, if there is any besides the prefix's folder marker and the agent's marker.
+func (b *Bucket) Ping(ctx context.Context, rank limit.Rank) (sample string, isEmpty bool, err error) {
 	listing := &Listing{bucket: b, rank: rank}
 	objects, err := listing.objectsPage(ctx, 3)
 	if Is(err, Missing) {
-		return false, b.failure(Misconfigured, "", "%s has no such bucket, or is not an S3 server; check url and endpoint", b.Server())
+		return "", false, b.failure(Misconfigured, "", "%s has no such bucket, or is not an S3 server; check url and endpoint", b.Server())
 	}
 	isData := func(object Object) bool { return object.Key != "" && object.Key != keys.Marker }
-	return listing.IsComplete && !slices.ContainsFunc(objects, isData), err
+	slices.SortFunc(objects, func(a, b Object) int { return cmp.Compare(b.SizeBytes, a.SizeBytes) }) // folder markers last
+	if i := slices.IndexFunc(objects, isData); i >= 0 {
+		return objects[i].Key, false, err
+	}
+	return "", listing.IsComplete, err
 }
 
 // tolerate turns the refusal of an optional request into an error that is no problem of the bucket.
@@ -85,16 +91,13 @@ func (b *Bucket) List(rank limit.Rank, withVersions bool) *Listing {
 }
 
 // NextPage can return no objects before the listing is complete.
-func (l *Listing) NextPage(ctx context.Context) (objects []Object, err error) {
-	err = persist(ctx, pageAttempts, func() (err error) {
+func (l *Listing) NextPage(ctx context.Context) ([]Object, error) {
+	return Persist(ctx, RefreshAttempts, func() ([]Object, error) {
 		if l.withVersions {
-			objects, err = l.versionsPage(ctx)
-		} else {
-			objects, err = l.objectsPage(ctx, pageKeys)
+			return l.versionsPage(ctx)
 		}
-		return err
+		return l.objectsPage(ctx, pageKeys)
 	})
-	return objects, err
 }
 
 func (l *Listing) objectsPage(ctx context.Context, count int32) ([]Object, error) {

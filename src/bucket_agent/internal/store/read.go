@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -18,20 +19,34 @@ import (
 const (
 	rangeBytes = 8 << 20
 	chunkBytes = 2 << 20 // of a range, between two calls of the sink
-	// A download that has data waits about 20 seconds for the bucket before it discards that data.
+	// A download that has data waits about 20 seconds for an unreachable bucket before it discards that data.
 	attemptsWithData = 9
 )
 
 // Head returns that version, or the current one if `version` is empty.
 func (b *Bucket) Head(ctx context.Context, rank limit.Rank, key, version string) (Object, error) {
-	output, err := call(ctx, b, rank, "head", key, func(r *request) (*s3.HeadObjectOutput, error) {
-		return b.client.HeadObject(r.ctx, &s3.HeadObjectInput{Bucket: &b.S3Bucket, Key: b.fullKey(key), VersionId: optional(version)})
-	})
+	head := func(acceptsGzip bool) (*s3.HeadObjectOutput, error) {
+		return call(ctx, b, rank, "head", key, func(r *request) (*s3.HeadObjectOutput, error) {
+			input := &s3.HeadObjectInput{Bucket: &b.S3Bucket, Key: b.fullKey(key), VersionId: optional(version)}
+			return b.client.HeadObject(r.ctx, input, acceptingGzip(acceptsGzip))
+		})
+	}
+	output, err := head(false)
+	if Is(err, Other) { // The response has no body that could name an expired token.
+		if _, _, general := b.Ping(ctx, rank); Is(general, Unavailable) {
+			return Object{}, general
+		}
+		output, err = head(false) // The token may have been renewed since.
+	}
+	if err == nil && (output.ContentLength == nil || strings.HasPrefix(aws.ToString(output.ETag), "W/")) {
+		output, err = head(true)
+	}
 	if err != nil {
 		return Object{}, err
 	}
 	return Object{Key: key, Version: plainVersion(output.VersionId), ETag: plainETag(output.ETag),
 		SizeBytes: aws.ToInt64(output.ContentLength), Modified: aws.ToTime(output.LastModified), Metadata: output.Metadata,
+		usesKMS: strings.HasPrefix(string(output.ServerSideEncryption), "aws:kms"),
 		IsArchived: output.ArchiveStatus != "" || output.StorageClass == types.StorageClassGlacier ||
 			output.StorageClass == types.StorageClassDeepArchive}, nil
 }
@@ -48,6 +63,35 @@ func (b *Bucket) Check(ctx context.Context, rank limit.Rank, object Object) erro
 		return b.failure(Archived, object.Key, "the object is archived, and could not be read back")
 	}
 	return nil
+}
+
+// IsCurrent says whether the key still leads to that version. A lifecycle rule may erase any other.
+func (b *Bucket) IsCurrent(ctx context.Context, rank limit.Rank, object Object) (bool, error) {
+	found, err := b.Head(ctx, rank, object.Key, "")
+	if Is(err, Missing) {
+		return false, nil
+	}
+	return err == nil && object.is(found.Version, found.ETag), err
+}
+
+// MissingRight returns the right that a download of the key is found to lack, or nothing.
+// HEAD needs the same rights as GET, except that for a KMS key.
+func (b *Bucket) MissingRight(ctx context.Context, rank limit.Rank, key string, versioning Versioning) string {
+	object, err := b.Head(ctx, rank, key, "")
+	if Is(err, Denied) {
+		return "s3:GetObject"
+	}
+	if !versioning.HasIDs {
+		object.Version = ""
+	}
+	if object.Version != "" && Is(b.Check(ctx, rank, object), Denied) {
+		return "s3:GetObjectVersion"
+	}
+	d := &download{bucket: b, rank: rank, object: object, sink: func([]byte, int64) error { return nil }}
+	if object.usesKMS && Is(d.copyRange(ctx, 0, min(1, object.SizeBytes)), Denied) {
+		return "kms:Decrypt"
+	}
+	return ""
 }
 
 func (o Object) is(version, etag string) bool {
@@ -101,6 +145,7 @@ type stream struct {
 	*download
 	offset, end int64
 	version     string
+	acceptsGzip bool
 	request     *request // nil between requests
 	body        io.ReadCloser
 }
@@ -128,18 +173,15 @@ func (d *download) copyRange(ctx context.Context, start, end int64) error {
 }
 
 func (s *stream) fill(ctx context.Context, chunk []byte) error {
-	for failures := 0; len(chunk) > 0; {
+	var failures retries
+	for len(chunk) > 0 {
 		count, err := s.read(ctx, chunk)
 		chunk = chunk[count:]
 		if count > 0 {
-			failures = 0
+			failures = retries{}
 			s.hasData.Store(true)
 		}
-		if err == nil {
-			continue
-		}
-		failures++
-		if !Is(err, Unavailable) || !s.hasData.Load() || failures == attemptsWithData || !Pause(ctx, backoff(failures-1)) {
+		if err != nil && (!s.hasData.Load() || !failures.wait(ctx, err, attemptsWithData)) {
 			return err
 		}
 	}
@@ -201,19 +243,33 @@ func (s *stream) get(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	output, err := b.client.GetObject(r.ctx, input)
+	output, err := b.client.GetObject(r.ctx, input, acceptingGzip(s.acceptsGzip))
 	if err != nil {
 		return r.end(err)
 	}
 	s.request, s.body = r, output.Body
-	// Servers and proxies may ignore conditions and ranges, or transform the data.
+	if err = s.checkResponse(output, wantedRange); err == nil {
+		return nil
+	}
+	if s.acceptsGzip {
+		return s.close(err)
+	}
+	s.close(nil)
+	s.acceptsGzip = true
+	defer func() { s.acceptsGzip = s.request != nil }()
+	return s.get(ctx)
+}
+
+// Servers and proxies may ignore conditions and ranges, or transform the data.
+func (s *stream) checkResponse(output *s3.GetObjectOutput, wantedRange string) error {
+	b, object := s.bucket, s.object
 	switch gotRange, length := aws.ToString(output.ContentRange), aws.ToInt64(output.ContentLength); {
 	case !object.is(plainVersion(output.VersionId), plainETag(output.ETag)):
-		return s.close(b.changed(object.Key))
+		return b.changed(object.Key)
 	case gotRange != wantedRange:
-		return s.close(b.failure(Unsupported, object.Key, "the server sent the range %q instead of %q", gotRange, wantedRange))
+		return b.failure(Unsupported, object.Key, "the server sent the range %q instead of %q", gotRange, wantedRange)
 	case length != s.end-s.offset:
-		return s.close(b.failure(Other, object.Key, "the server announced %d bytes instead of %d", length, s.end-s.offset))
+		return b.failure(Other, object.Key, "the server announced %d bytes instead of %d", length, s.end-s.offset)
 	}
 	return nil
 }

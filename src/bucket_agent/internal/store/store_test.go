@@ -91,7 +91,7 @@ func TestWrongRegionIsNamed(t *testing.T) {
 		w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
 		w.WriteHeader(http.StatusMovedPermanently)
 	})
-	if _, err := bucket.Ping(t.Context(), limit.Rank{}); err == nil || !strings.Contains(bucket.Problem(), `set region = "eu-west-1"`) {
+	if _, _, err := bucket.Ping(t.Context(), limit.Rank{}); err == nil || !strings.Contains(bucket.Problem(), `set region = "eu-west-1"`) {
 		t.Fatal(err)
 	}
 }

@@ -29,18 +29,22 @@ const (
 
 // Upload describes a conditional write. The package has no other write, and no delete.
 type Upload struct {
-	Key       string
-	Data      io.ReaderAt
-	SizeBytes int64
-	Metadata  map[string]string
-	Replaces  string       // the ETag that the key must have; empty: the key must be free
-	Confirm   func() error // runs after all data was read, and before the object becomes visible
-	Sent      func(int64)  // counts bytes
+	Key         string
+	Data        io.ReaderAt
+	SizeBytes   int64
+	Metadata    map[string]string
+	Replaces    string       // the ETag that the key must have; empty: the key must be free
+	Confirm     func() error // runs after all data was read, and before the object becomes visible
+	Sent        func(int64)  // counts bytes
+	omitsQuotes bool         // around the ETag in If-Match
 }
 
 func (u Upload) conditions() (ifMatch, ifNoneMatch *string) {
 	if u.Replaces == "" {
 		return nil, aws.String("*")
+	}
+	if u.omitsQuotes {
+		return &u.Replaces, nil
 	}
 	return quotedETag(u.Replaces), nil
 }
@@ -60,12 +64,12 @@ func (b *Bucket) Upload(ctx context.Context, rank limit.Rank, upload Upload) (Ob
 		return Object{}, err
 	}
 	if upload.SizeBytes <= partBytesMin {
-		return b.put(ctx, rank, upload)
+		return b.writeConditionally(ctx, rank, &b.puts, b.put, upload)
 	}
-	if err := b.multiparts.run(func() error { return b.testConditions(ctx, rank, b.putParts) }); err != nil {
+	if err := b.multiparts.run(func() error { return b.testConditions(ctx, rank, b.putParts, false) }); err != nil {
 		return Object{}, err
 	}
-	return b.putParts(ctx, rank, upload)
+	return b.writeConditionally(ctx, rank, &b.multiparts, b.putParts, upload)
 }
 
 // body postpones the request's timeout whenever the transport takes more data.
@@ -125,7 +129,8 @@ func (b *Bucket) put(ctx context.Context, rank limit.Rank, upload Upload) (Objec
 		}
 		output, err = call(ctx, b, rank, "put", upload.Key, func(r *request) (*s3.PutObjectOutput, error) {
 			input := &s3.PutObjectInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata,
-				Body: body{bytes.NewReader(data), r}, ContentLength: &upload.SizeBytes, ContentMD5: checksum}
+				Body: body{bytes.NewReader(data), r}, ContentLength: &upload.SizeBytes, ContentMD5: checksum,
+				ServerSideEncryption: types.ServerSideEncryption(b.SSE), SSEKMSKeyId: optional(b.SSEKMSKeyID)}
 			input.IfMatch, input.IfNoneMatch = upload.conditions()
 			return b.client.PutObject(r.ctx, input)
 		})
@@ -140,7 +145,8 @@ func (b *Bucket) put(ctx context.Context, rank limit.Rank, upload Upload) (Objec
 func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (_ Object, err error) {
 	created, err := call(ctx, b, rank, "other", upload.Key, func(r *request) (*s3.CreateMultipartUploadOutput, error) {
 		return b.client.CreateMultipartUpload(r.ctx,
-			&s3.CreateMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata})
+			&s3.CreateMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata,
+				ServerSideEncryption: types.ServerSideEncryption(b.SSE), SSEKMSKeyId: optional(b.SSEKMSKeyID)})
 	})
 	if err != nil {
 		return Object{}, err
@@ -154,8 +160,11 @@ func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (
 	parts := make([]types.CompletedPart, (upload.SizeBytes+size-1)/size)
 	err = inParallel(ctx, int64(len(parts)), partWorkers, func(ctx context.Context, i int64) error {
 		parts[i].PartNumber = aws.Int32(int32(i + 1))
-		return b.withData(ctx, rank, upload, i*size, min(size, upload.SizeBytes-i*size), func(data []byte, checksum *string) error {
-			return persist(ctx, partAttempts, func() error { return b.putPart(ctx, rank, upload.Key, created.UploadId, &parts[i], data, checksum) })
+		return b.withData(ctx, rank, upload, i*size, min(size, upload.SizeBytes-i*size), func(data []byte, checksum *string) (err error) {
+			parts[i].ETag, err = Persist(ctx, partAttempts, func() (*string, error) {
+				return b.putPart(ctx, rank, upload.Key, created.UploadId, parts[i].PartNumber, data, checksum)
+			})
+			return err
 		})
 	})
 	if err == nil {
@@ -164,12 +173,14 @@ func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (
 	if err != nil {
 		return Object{}, err
 	}
-	output, err := call(ctx, b, rank, "other", upload.Key, func(r *request) (*s3.CompleteMultipartUploadOutput, error) {
-		r.timer.Reset(max(b.Timeout, completeTimeout))
-		input := &s3.CompleteMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), UploadId: created.UploadId,
-			MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}
-		input.IfMatch, input.IfNoneMatch = upload.conditions()
-		return b.client.CompleteMultipartUpload(r.ctx, input)
+	output, err := Persist(ctx, 1, func() (*s3.CompleteMultipartUploadOutput, error) {
+		return call(ctx, b, rank, "other", upload.Key, func(r *request) (*s3.CompleteMultipartUploadOutput, error) {
+			r.timer.Reset(max(b.Timeout, completeTimeout))
+			input := &s3.CompleteMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), UploadId: created.UploadId,
+				MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}
+			input.IfMatch, input.IfNoneMatch = upload.conditions()
+			return b.client.CompleteMultipartUpload(r.ctx, input)
+		})
 	})
 	if err != nil {
 		return Object{}, err
@@ -177,15 +188,15 @@ func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (
 	return b.uploaded(upload, output.VersionId, output.ETag)
 }
 
-func (b *Bucket) putPart(ctx context.Context, rank limit.Rank, key string, id *string, part *types.CompletedPart, data []byte, checksum *string) error {
+func (b *Bucket) putPart(ctx context.Context, rank limit.Rank, key string, id *string, number *int32, data []byte, checksum *string) (etag *string, _ error) {
 	output, err := call(ctx, b, rank, "put", key, func(r *request) (*s3.UploadPartOutput, error) {
 		return b.client.UploadPart(r.ctx, &s3.UploadPartInput{Bucket: &b.S3Bucket, Key: b.fullKey(key), UploadId: id,
-			PartNumber: part.PartNumber, Body: body{bytes.NewReader(data), r}, ContentLength: aws.Int64(int64(len(data))), ContentMD5: checksum})
+			PartNumber: number, Body: body{bytes.NewReader(data), r}, ContentLength: aws.Int64(int64(len(data))), ContentMD5: checksum})
 	})
 	if err == nil {
-		part.ETag = output.ETag
+		etag = output.ETag
 	}
-	return err
+	return etag, err
 }
 
 // abort also runs for a task that was cancelled, because abandoned parts cost money.

@@ -17,6 +17,8 @@ const (
 	importRoundsMax = 8 // An entry needs one to find its MDT, one to replace a file, and one for each race.
 )
 
+const exportOverwritten = "the exported object was overwritten, and the file may be the last copy, so it stays; rename it to get the new version"
+
 // isLocal says whether an error concerns only one name or directory, so that the refresh can go on.
 func isLocal(err error) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
@@ -103,7 +105,7 @@ func (f *refresh) importEntries(ctx context.Context, directory uint64, entries [
 // lookAgain takes the object's current version. The listed one may be older than a file that was exported since.
 func (f *refresh) lookAgain(ctx context.Context, directory uint64, each *pending) error {
 	each.needsHead = false
-	object, err := f.bucket.Head(ctx, f.task.Rank, each.Origin.Key, "")
+	object, err := f.head(ctx, each.Origin.Key)
 	if store.Is(err, store.Denied) || err == nil && object.ETag == "" {
 		f.conflict(each.Origin.Key, "the agent may not read the object, or it has no ETag")
 	} else if err != nil && !store.Is(err, store.Missing) {
@@ -111,15 +113,38 @@ func (f *refresh) lookAgain(ctx context.Context, directory uint64, each *pending
 	}
 	each.isDropped = object.ETag == ""
 	each.Origin, each.MtimeSeconds = originOf(f.bucket, object), max(object.Modified.Unix(), 0)
-	if !f.versioning.HasIDs && object.Version != "" {
-		// The agent may not list versions, and so perhaps not read them. An exported file has one nevertheless.
-		if found, err := f.cluster.Lookup(directory, each.Name); err == nil {
-			state, _ := f.cluster.Call(found.Inode, protocol.Request{State: true})
-			each.isDropped = each.isDropped || state.File.Origin == each.Origin
+	if each.isDropped {
+		return nil
+	}
+	file, err := f.fileAt(directory, each.Name)
+	if err != nil {
+		return err
+	}
+	each.isDropped = file.Origin == each.Origin
+	if mayBeLastCopy(file) && file.Origin.ETag != object.ETag {
+		each.isDropped = true
+		// The export may have ended since the first request.
+		if isCurrent, _ := f.bucket.IsCurrent(ctx, f.task.Rank, objectOf(file.Origin)); !isCurrent {
+			f.conflict(each.Origin.Key, exportOverwritten)
 		}
+	}
+	if !f.versioning.HasIDs { // The agent may not list versions, and so perhaps not read them. An exported file has one nevertheless.
 		each.Origin.Version = ""
 	}
 	return nil
+}
+
+// fileAt returns an empty File if no file with an origin has that name.
+func (f *refresh) fileAt(directory uint64, name string) (protocol.File, error) {
+	var state protocol.Reply
+	found, err := f.cluster.Lookup(directory, name)
+	if err == nil && found.Mode&syscall.S_IFMT == syscall.S_IFREG {
+		state, err = f.cluster.Call(found.Inode, protocol.Request{State: true})
+	}
+	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ESTALE) || errors.Is(err, syscall.ENODATA) {
+		err = nil
+	}
+	return state.File, err
 }
 
 // importAt returns the entries that need another round.
@@ -177,6 +202,8 @@ func (f *refresh) reportTaken(directory uint64, each *pending) {
 	case err == nil && found.IsDirectory():
 		f.skip(each.Origin.Key, "a directory has that name")
 	case origin == each.Origin:
+	case origin.Bucket == each.Origin.Bucket && origin.Key == each.Origin.Key && mayBeLastCopy(state.File):
+		f.conflict(each.Origin.Key, exportOverwritten)
 	case origin.Bucket == each.Origin.Bucket && origin.Key == each.Origin.Key && !state.File.Dirty:
 		f.conflict(each.Origin.Key, "the object has changed, but the file is open for writing, or its name is on another MDT; "+
 			"remove the file, and refresh again")

@@ -91,7 +91,7 @@ func (r *Runner) probe(ctx context.Context, t *Task, bucket *store.Bucket) error
 		bucket.Describe(""), bucket.Server(), pingTimeout)}
 	brief, cancel := context.WithTimeoutCause(ctx, pingTimeout, silent)
 	defer cancel()
-	isEmpty, err := bucket.Ping(brief, t.Rank)
+	sample, isEmpty, err := bucket.Ping(brief, t.Rank)
 	if err != nil {
 		return err
 	}
@@ -107,6 +107,11 @@ func (r *Runner) probe(ctx context.Context, t *Task, bucket *store.Bucket) error
 	}
 	if versioning.Note != "" {
 		t.note("%s", versioning.Note)
+	}
+	if sample != "" { // A policy can allow other keys, so this is no error.
+		if right := bucket.MissingRight(ctx, t.Rank, sample, versioning); right != "" {
+			t.note("the agent may not read the object '%s', so reads will fail; give it the right %s", sample, right)
+		}
 	}
 	t.update(func(p *protocol.Progress) { p.Versioned = versioning.IsEnabled })
 	if !bucket.Export {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"trainfs/bucket_agent/internal/limit"
@@ -67,7 +68,14 @@ func (r *Runner) Measure() (protocol.Space, error) {
 	return r.space.last(), err
 }
 
+var errNotCurrent = fail(syscall.EIO, "the file's object is no longer the current version, so this may be the last copy, and it stays")
+
 func (r *Runner) release(ctx context.Context, rank limit.Rank, bucket *store.Bucket, file protocol.File) error {
+	if file.Exported || file.Sealed {
+		if isCurrent, err := bucket.IsCurrent(ctx, rank, objectOf(file.Origin)); !isCurrent {
+			return described(bucket, file.Origin.Key, cmp.Or(err, errNotCurrent))
+		}
+	}
 	if err := bucket.Check(ctx, rank, objectOf(file.Origin)); err != nil {
 		return err
 	}

@@ -69,7 +69,8 @@ func (r *Runner) refresh(ctx context.Context, t *Task, bucket *store.Bucket) (er
 	if f.top, err = r.cluster.Stat(f.link.Directory); err != nil {
 		return fail(syscall.ENOENT, "bucket %s: cannot find the linked directory (%v); unlink the bucket, and link it again", bucket.Name, err)
 	}
-	if f.versioning, err = bucket.Versioning(ctx, t.Rank); err != nil {
+	f.versioning, err = store.Persist(ctx, 1, func() (store.Versioning, error) { return bucket.Versioning(ctx, t.Rank) })
+	if err != nil {
 		return err
 	}
 	if err := f.importAll(ctx); err != nil {
@@ -91,6 +92,13 @@ func (r *Runner) refresh(ctx context.Context, t *Task, bucket *store.Bucket) (er
 		counted(progress.Conflicts, "conflict"), counted(progress.Skipped, "key"))
 	return nil
 }
+
+func (f *refresh) head(ctx context.Context, key string) (store.Object, error) {
+	return store.Persist(ctx, store.RefreshAttempts, func() (store.Object, error) { return f.bucket.Head(ctx, f.task.Rank, key, "") })
+}
+
+// mayBeLastCopy is true for data that was made here and is still here.
+func mayBeLastCopy(file protocol.File) bool { return file.Exported && !file.Released }
 
 func (f *refresh) unlinked() error {
 	return fail(syscall.ECANCELED, "bucket %s was unlinked during the refresh", f.bucket.Name)
@@ -219,10 +227,14 @@ func (f *refresh) removeIfGone(ctx context.Context, file protocol.File) error {
 	if isThere, err := f.isAtKey(file.Inode, f.top.Inode, key); !isThere {
 		return described(f.bucket, key, err)
 	}
-	if _, err := f.bucket.Head(ctx, f.task.Rank, key, ""); !store.Is(err, store.Missing) {
+	if _, err := f.head(ctx, key); !store.Is(err, store.Missing) {
 		return err
 	}
-	if file.Exported && !file.Released { // The data was made here, so this may be its last copy.
+	if file.Exported { // A reader may have restored it since the scan.
+		state, err := f.cluster.Call(file.Inode, protocol.Request{State: true})
+		file.Released = err == nil && state.File.Released
+	}
+	if mayBeLastCopy(file) {
 		f.conflict(key, "the exported object is gone, and the file stays; remove the file, or export a copy of it")
 		return nil
 	}
