@@ -26,7 +26,9 @@ minicluster stop ost0
 waits_for_space() { [[ $("$tfs" health "$mnt" || true) == *"a rebuild waits for free space on OST $target"* ]]; }
 until_true 60 waits_for_space
 until_true 60 grep -q "the rebuild waits for free space" "$cluster/log/ost$target.log"
-(($(available_kib) >= reserve_kib)) || fail "the rebuild has left only $(available_kib) KiB"
+# Each retry replaces the OST's chain table, which needs space too.
+left_kib=$(available_kib)
+((left_kib >= reserve_kib + 64)) || fail "the rebuild has left only $left_kib KiB"
 "$tfs" setstripe --copies 2 -c 1 -i $target "$mnt/small"
 put_at 0 100K small
 
