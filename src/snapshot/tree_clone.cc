@@ -138,6 +138,13 @@ class TreeClone {
     for (const auto& name : names) syncEntry(place, name, joinPath(path, name));
   }
 
+  // The MDS and a queued task must not both clone a file with several names.
+  const Folder* scratchForMds(ino_t near) {
+    const Folder* scratch = links_.findScratch(near);
+    if (scratch != nullptr) queue_.wait();
+    return scratch;
+  }
+
   // False: it has to be done entry by entry.
   bool syncAtMds(const PlacePtr& place, const std::string& path) {
     Node& node = *place->node;
@@ -151,7 +158,7 @@ class TreeClone {
              static_cast<uint8_t>((options_.seal ? kSealsFiles : 0) | (syncs ? kSyncsFiles : 0)),
          .source = &place->source,
          .target = targetOf(*place),
-         .links = [&] { return links_.findScratch(node.stamp.inode); },
+         .links = [&] { return scratchForMds(node.stamp.inode); },
          .passedOver = options_.skippedInode,
          .onSkipped = [&](const std::string& below) { syncSkipped(place, path, below, former); },
          .progress = &progress_});
