@@ -32,11 +32,14 @@
 #   s3_keys KIND                   prints "COUNT KEY" for each key
 #   s3_reset                       zeroes the counters
 #   s3_delay MILLISECONDS          for each request
-#   s3_fault ACTION [kind=KIND] [key=PART] [skip=N] [times=N]
+#   s3_fault ACTION [kind=KIND] [key=PART] [from=BYTE] [skip=N] [times=N]
 #                                  for all matching requests after the first `skip`, or for `times` of them. The third page of
 #                                  a listing and all later ones fail with `s3_fault fail kind=list skip=2`.
+#                                  `from` matches the ranges that start at that offset or later.
 #     refuse                         closes the connection
 #     throttle, fail, deny           503 SlowDown, 500 InternalError, 403 AccessDenied
+#     expire                         400 ExpiredToken
+#     flip                           inverts one bit in the first byte of a download
 #     archived, region               403 InvalidObjectState, 301 PermanentRedirect
 #     hold, hold-reply               waits for s3_clear, before or after the server has executed the request
 #     lose-reply                     closes the connection after the server has executed the request
@@ -51,11 +54,22 @@
 #   * It lists a folder's keys together, so `c/d` comes before `c.x`.
 #   * Its list of versions is not URL-encoded, and has a wrong ETag for an empty or large object from before the versioning.
 #   * A PUT with versioning costs several times as much.
+#
+# With TRAINFS_S3=minio, the server is MinIO; see minio.sh.
 # shellcheck shell=bash disable=SC2154,SC2034
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
-# shellcheck source=test/lib/backup/s3.sh
-. "$ROOT/test/lib/backup/s3.sh"
+case ${TRAINFS_S3:=seaweedfs} in
+  seaweedfs)
+    # shellcheck source=test/lib/backup/s3.sh
+    . "$ROOT/test/lib/backup/s3.sh"
+    ;;
+  minio)
+    # shellcheck source=test/lib/buckets/minio.sh
+    . "$ROOT/test/lib/buckets/minio.sh"
+    ;;
+  *) fail "TRAINFS_S3 is '$TRAINFS_S3'; choose seaweedfs or minio" ;;
+esac
 
 # The first use may download Go, which is not possible in the test's own network. The lock keeps one test from
 # running the program while another still writes it to Go's cache.
@@ -76,7 +90,7 @@ bucket_settings=
 start_bucket_server() {
   bucket_versioning=${1:-}
   start_s3
-  "$TRAINFS_S3_HELPER" $s3_bucket proxy "${s3_proxy#http://}" >"$WORK/proxy.log" 2>&1 &
+  "$TRAINFS_S3_HELPER" "$s3_bucket" proxy "${s3_proxy#http://}" >"$WORK/proxy.log" 2>&1 &
   s3_proxy_pid=$!
   disown "$s3_pid" "$s3_proxy_pid"
   after_stop+=(stop_s3_proxy)
@@ -87,18 +101,18 @@ stop_bucket_server() { stop_s3_proxy && stop_s3; }
 
 await_bucket_server() {
   [ ! -e "$WORK/s3.ready" ] || return 0
-  until_true 120 curl --silent --output /dev/null $s3_server
-  until_true 120 "$TRAINFS_S3_HELPER" $s3_bucket request PUT "" "" </dev/null
+  until_true 120 curl --silent --output /dev/null "$s3_server"
+  until_true 120 "$TRAINFS_S3_HELPER" "$s3_bucket" request PUT "" "" </dev/null
   # The first write creates the volumes, and concurrent ones can fail meanwhile.
-  until_true 120 "$TRAINFS_S3_HELPER" $s3_bucket put first "$WORK/s3.json"
-  "$TRAINFS_S3_HELPER" $s3_bucket request DELETE first ""
+  until_true 120 "$TRAINFS_S3_HELPER" "$s3_bucket" put first "$WORK/credentials"
+  "$TRAINFS_S3_HELPER" "$s3_bucket" request DELETE first ""
   touch "$WORK/s3.ready"
   [ -z "$bucket_versioning" ] || set_versioning Enabled
 }
 # set_versioning Enabled|Suspended
 set_versioning() { s3_request PUT "" versioning <<<"<VersioningConfiguration><Status>$1</Status></VersioningConfiguration>"; }
 
-s3_helper() { await_bucket_server && "$TRAINFS_S3_HELPER" $s3_bucket "$@"; }
+s3_helper() { await_bucket_server && "$TRAINFS_S3_HELPER" "$s3_bucket" "$@"; }
 s3_request() { s3_helper request "$@"; }
 put_object() { s3_helper put "$1" "$2"; }
 put_tree() { s3_helper put-tree "$1" "$2"; }

@@ -126,6 +126,14 @@ class SelectionTest(unittest.TestCase):
         self.check(selection.Request(only="model", full=True), {"cluster/model"})
         self.check(selection.Request(only="model (tsan)"), {"cluster/model (tsan)"})
 
+    def test_script_with_a_bucket_also_runs_on_minio(self) -> None:
+        self.write("cluster/buckets/link.sh", "# Links.\nstart_bucket_server versioned\n")
+        plain, minio = SCRIPTS | {"cluster/link"}, {"cluster/link (minio)"}
+        self.check(selection.Request(scripts_only=True), plain)
+        self.check(selection.Request(scripts_only=True, full=True), plain | minio | {"clients/big"})
+        self.check(selection.Request(only="link"), {"cluster/link"})
+        self.check(selection.Request(only="(minio)"), minio)
+
     def test_only_daemons_are_sanitized_and_their_reports_fail_a_script(self) -> None:
         for name in ("build/src/oss/trainfs-oss", "build/tools/tfs/tfs", "build-tsan/src/oss/trainfs-oss"):
             self.write(name, name)

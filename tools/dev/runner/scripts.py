@@ -30,6 +30,8 @@ def run_script(test: Test, plain_build: Path, processes: Processes, timeout_seco
     elif test.sanitizer:
         command = [*sanitized.prepare(test, ROOT, plain_build, work), *command]
         seconds = timeout_seconds * sanitized.TIME_FACTOR
+    elif test.variant:
+        command = ["env", f"TRAINFS_S3={test.variant}", *command]
     try:
         with contextlib.ExitStack() as stack:
             prefix = stack.enter_context(cpu_priority(work.name)) if test.has_priority else []

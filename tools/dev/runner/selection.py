@@ -29,6 +29,8 @@ FUZZ_BUILD = "build-asan"
 SANITIZED_BUILDS = {"memory": "build-asan", "threads": "build-tsan"}
 # The unit tests of these meson suites run once more: without io_uring, or with their files on XFS.
 UNIT_VARIANTS = ("epoll", "xfs")
+# A script that starts the S3 server for linked buckets runs once more with each of these as TRAINFS_S3.
+S3_VARIANTS = ("minio",)
 FULL_RUN_KERNEL = "6.1"
 SCRIPT_KINDS = ("cluster", "clients", "packages")
 
@@ -52,7 +54,7 @@ class Test:
     has_priority: bool = False
     limit_seconds: int = 0  # The number in the script's line "Time limit".
     sanitized_in_full: bool = False  # The full run has this unit test only under sanitizers.
-    variant: str = ""  # one of UNIT_VARIANTS
+    variant: str = ""  # one of UNIT_VARIANTS or S3_VARIANTS
     for_old_kernel: bool = False  # The script has the line "Old kernel".
     only_kernel: str = ""  # The version in the script's line "Kernel".
     release: str = ""  # The commit in the script's line "Release".
@@ -163,9 +165,12 @@ def _script(root: Path, kind: str, path: Path) -> list[Test]:
         release=release[1] if release else "",
         needs=needs[1] if needs else "",
     )
+    tests = [plain]
+    if any(line.startswith("start_bucket_server") for line in lines):
+        tests += [dataclasses.replace(plain, variant=each) for each in S3_VARIANTS]
     if not re.search(r"^# Sanitized: \S", header, re.MULTILINE):
-        return [plain]
-    return [plain, *(dataclasses.replace(plain, build=build, alone=True) for build in SANITIZED_BUILDS.values())]
+        return tests
+    return [*tests, *(dataclasses.replace(plain, build=build, alone=True) for build in SANITIZED_BUILDS.values())]
 
 
 def select(tests: Sequence[Test], request: Request, table: Table) -> list[Test]:
@@ -191,7 +196,7 @@ def _is_in(scope: Scope, test: Test, table: Table) -> bool:
 
 def _on_kernels(test: Test, request: Request) -> list[Test]:
     """`test` for each kernel on which `request` could run it."""
-    if test.sanitizer:
+    if test.sanitizer or test.variant:
         return [] if request.kernel else [test]
     emulated = dataclasses.replace(test, kernel=test.only_kernel or request.kernel or FULL_RUN_KERNEL)
     if test.only_kernel:
@@ -215,8 +220,8 @@ def _is_wanted(test: Test, request: Request) -> bool:
     if test.build != PLAIN_BUILD and not request.sanitizers:
         return False
     names_variant = request.only in test.label and request.only not in test.name
-    # A pattern that names a script does not start an emulator or a sanitized build by itself.
-    if test.kernel or (test.script and test.sanitizer):
+    # A pattern that names a script does not start an emulator, a sanitized build or a second S3 server by itself.
+    if test.kernel or (test.script and (test.sanitizer or test.variant)):
         return bool(request.kernel) or (request.full and not request.only) or names_variant
     if test.kind == "unit" and test.build == PLAIN_BUILD and not test.variant:
         return not (request.full and request.sanitizers and test.sanitized_in_full)

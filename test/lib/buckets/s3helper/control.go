@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	actions  = []string{"refuse", "hold", "hold-reply", "lose-reply", "break", "stall", "ignore-conditions", "ignore-range"}
+	actions  = []string{"refuse", "hold", "hold-reply", "lose-reply", "break", "stall", "flip", "ignore-conditions", "ignore-range"}
 	kinds    = []string{"list", "get", "head", "put", "post", "delete", "abort", "other"}
 	counters = []string{"all", "bytes", "bytes_up", "in_flight", "peak", "held", "faults"}
 )
@@ -65,11 +65,12 @@ func (p *proxy) addFault(form url.Values) error {
 	if f.kind != "" && !slices.Contains(kinds, f.kind) {
 		return fmt.Errorf("unknown kind %q", f.kind)
 	}
-	var skipErr, timesErr error
+	var skipErr, timesErr, fromErr error
+	f.fromByte, fromErr = strconv.ParseInt(cmp.Or(form.Get("from"), "0"), 10, 64)
 	f.skip, skipErr = strconv.Atoi(cmp.Or(form.Get("skip"), "0"))
 	f.times, timesErr = strconv.Atoi(cmp.Or(form.Get("times"), "-1"))
 	p.faults = append(p.faults, f)
-	return errors.Join(skipErr, timesErr)
+	return errors.Join(skipErr, timesErr, fromErr)
 }
 
 func listedKey(key string, encoded bool) string {

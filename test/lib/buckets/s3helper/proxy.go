@@ -30,7 +30,8 @@ type proxy struct {
 
 type fault struct {
 	action, kind, keyPart string
-	skip, times           int // times < 0: without end
+	skip, times           int   // times < 0: without end
+	fromByte              int64 // of the start of the range
 }
 
 var buffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
@@ -59,7 +60,7 @@ func (p *proxy) add(name string, amount int64) {
 }
 
 // admit counts a request, and returns what to do with it.
-func (p *proxy) admit(kind, key string) (action string, delay time.Duration, cleared <-chan struct{}) {
+func (p *proxy) admit(kind, key string, firstByte int64) (action string, delay time.Duration, cleared <-chan struct{}) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.counters["all"]++
@@ -71,7 +72,7 @@ func (p *proxy) admit(kind, key string) (action string, delay time.Duration, cle
 	}
 	p.keys[kind][key]++
 	for _, f := range p.faults {
-		if f.times == 0 || f.kind != "" && f.kind != kind || !strings.Contains(key, f.keyPart) {
+		if f.times == 0 || f.kind != "" && f.kind != kind || !strings.Contains(key, f.keyPart) || firstByte < f.fromByte {
 			continue
 		}
 		if f.skip--; f.skip < 0 {
@@ -100,7 +101,9 @@ func (p *proxy) ServeHTTP(writer http.ResponseWriter, request *http.Request) {
 		return
 	}
 	kind := kindOf(request, key)
-	action, delay, cleared := p.admit(kind, key)
+	var firstByte int64
+	fmt.Sscanf(request.Header.Get("Range"), "bytes=%d-", &firstByte)
+	action, delay, cleared := p.admit(kind, key, firstByte)
 	defer p.add("in_flight", -1)
 	time.Sleep(delay)
 	if refusal, found := refusals[action]; found {
@@ -132,6 +135,13 @@ func (p *proxy) ServeHTTP(writer http.ResponseWriter, request *http.Request) {
 	}
 	maps.Copy(writer.Header(), response.Header)
 	writer.WriteHeader(response.StatusCode)
+	if action == "flip" && kind == "get" && response.StatusCode < 300 && !request.URL.Query().Has("attributes") {
+		first, _ := io.ReadAll(io.LimitReader(response.Body, 1))
+		for i := range first {
+			first[i] ^= 1
+		}
+		p.relay(writer, bytes.NewReader(first), kind)
+	}
 	if action == "break" || action == "stall" {
 		p.relay(writer, io.LimitReader(response.Body, max(response.ContentLength/2, 1)), kind)
 		writer.(http.Flusher).Flush()
@@ -148,6 +158,7 @@ var refusals = map[string]struct {
 	code   string
 }{
 	"throttle": {http.StatusServiceUnavailable, "SlowDown"},
+	"expire":   {http.StatusBadRequest, "ExpiredToken"},
 	"fail":     {http.StatusInternalServerError, "InternalError"},
 	"deny":     {http.StatusForbidden, "AccessDenied"},
 	"archived": {http.StatusForbidden, "InvalidObjectState"},
@@ -216,8 +227,12 @@ func (p *proxy) addExtraKeys(response *http.Response) {
 		}
 		for _, key := range keys {
 			isEncoded := bytes.Contains(page, []byte("<EncodingType>url"))
-			more := fmt.Sprintf("<%s><Key>%s</Key><IsLatest>true</IsLatest><ETag>&quot;0&quot;</ETag><Size>1</Size></%[1]s>",
-				element, listedKey(key, isEncoded))
+			size := 1
+			if strings.HasSuffix(key, "/") { // a folder marker
+				size = 0
+			}
+			more := fmt.Sprintf("<%s><Key>%s</Key><IsLatest>true</IsLatest><ETag>&quot;0&quot;</ETag><Size>%d</Size></%[1]s>",
+				element, listedKey(key, isEncoded), size)
 			page = slices.Insert(page, placeFor(key, page, isEncoded), []byte(more)...)
 		}
 	}

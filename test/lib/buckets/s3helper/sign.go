@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +22,10 @@ func escapePath(path string) string {
 
 func encodeQuery(query url.Values) string { return strings.ReplaceAll(query.Encode(), "+", "%20") }
 
-// sign adds a signature of version 4, with the credentials of test/lib/backup/s3.sh.
+// The defaults are those of test/lib/backup/s3.sh.
+var accessKey, secretKey = cmp.Or(os.Getenv("TRAINFS_S3_ID"), "id"), cmp.Or(os.Getenv("TRAINFS_S3_SECRET"), "secret")
+
+// sign adds a signature of version 4.
 func sign(request *http.Request) {
 	now := time.Now().UTC().Format("20060102T150405Z")
 	request.Header.Set("X-Amz-Date", now)
@@ -43,11 +48,11 @@ func sign(request *http.Request) {
 
 	scope := now[:8] + "/us-east-1/s3/aws4_request"
 	text := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", now, scope, sha256.Sum256([]byte(strings.Join(lines, "\n"))))
-	key := []byte("AWS4secret")
+	key := []byte("AWS4" + secretKey)
 	for _, part := range append(strings.Split(scope, "/"), text) {
 		mac := hmac.New(sha256.New, key)
 		mac.Write([]byte(part))
 		key = mac.Sum(nil)
 	}
-	request.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=id/%s, SignedHeaders=%s, Signature=%x", scope, signed, key))
+	request.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%x", accessKey, scope, signed, key))
 }
