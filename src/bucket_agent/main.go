@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -29,6 +30,8 @@ const (
 	exitUsage    = 2
 	stopTimeout  = 10 * time.Second
 	connectPause = time.Second
+
+	heapBallastBytes = 32 << 20
 )
 
 var commit = "unknown" // ./build sets it.
@@ -95,6 +98,8 @@ func parseCommandLine() commandLine {
 }
 
 func main() {
+	// The live heap is often so small that the collector would run after every few requests. Untouched pages take no memory.
+	defer runtime.KeepAlive(make([]byte, heapBallastBytes))
 	line := parseCommandLine()
 	settings, err := config.Load(line.path, line.overrides)
 	if err != nil {

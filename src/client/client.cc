@@ -203,9 +203,8 @@ bool Client::admitsAttributes(Inode& inode, const Inodes::Taken& taken,
 // ---- what the MDS says ----
 
 void Client::mapChanged(ClusterMap map) {
-  // The MDS takes no heat reports from a read-only key.
   const auto credential = keyring_ ? keyring_->credential() : nullptr;
-  if (!credential || !credential->key.readOnly) heat_->mapChanged(map);
+  heat_->mapChanged(map, credential && credential->key.readOnly);
   activity_->mapChanged(map);
   for (const auto& mdt : map.mdts)
     if (mdt.index < kMdtsMax) knownMdts_[mdt.index] = true;

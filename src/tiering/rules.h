@@ -80,7 +80,7 @@ inline bool hasSizeRules(std::string_view record) {
 }
 
 inline bool tracksHeat(const ClusterConfig& config) {
-  return config.valueOf(kHeat, config.tiers.empty() ? 0 : 1) != 0;
+  return config.valueOf(kHeat, config.tiers.empty() && !config.hasBucketLinks() ? 0 : 1) != 0;
 }
 
 }  // namespace trainfs::tiering

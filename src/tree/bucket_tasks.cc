@@ -227,14 +227,17 @@ void BucketTasks::check(Task& task) const {
 }
 
 bool BucketTasks::concludeBusy(Task& task, const BucketReply& reply) {
-  if (options_.kind == TaskKind::RELEASE &&
+  if (task.busySince == Clock::time_point()) task.busySince = Clock::now();
+  const bool hasTimedOut = Clock::now() - task.busySince > kBucketBusyTimeout;
+  // An unwritten file is dirty only until its close arrives. The text is from checkUnwritten().
+  const bool mayBecomeClean = !hasTimedOut && reply.errorText().ends_with("open for writing");
+  if (options_.kind == TaskKind::RELEASE && !mayBecomeClean &&
       askBucketState(task.channel).get().getFile().getDirty()) {
     task.outcome.error = {EBUSY, "it has changes that are not in the bucket; export it first"};
     task.outcome.isDirty = true;
     return true;
   }
-  if (task.busySince == Clock::time_point()) task.busySince = Clock::now();
-  if (Clock::now() - task.busySince > kBucketBusyTimeout) {
+  if (hasTimedOut) {
     task.outcome.error = bucketTaskFailure(reply);
     return true;
   }

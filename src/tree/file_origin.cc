@@ -14,8 +14,7 @@ constexpr int kOriginRetriesMax = 3;
 
 bool FileOrigin::provesSameData(const FileOrigin& other) const {
   const auto fieldsOf = [](const FileOrigin& of) {
-    return std::tie(of.object.bucket, of.object.key, of.object.version, of.object.etag,
-                    of.sizeBytes);
+    return std::tie(of.object.bucket, of.object.key, of.object.etag, of.sizeBytes);
   };
   return isClean && other.isClean && fieldsOf(*this) == fieldsOf(other);
 }
@@ -32,7 +31,7 @@ Result<FileOrigin> askOrigin(int file) {
                                  .key = origin.getKey().cStr(),
                                  .version = origin.getVersion().cStr(),
                                  .etag = origin.getEtag().cStr(),
-                                 .isExported = state.getExported()},
+                                 .isExported = state.getExported() || state.getKept()},
                       .sizeBytes = origin.getSizeBytes(),
                       .isReleased = state.getReleased(),
                       .isClean = !state.getDirty() && origin.getEtag().size() != 0};

@@ -344,6 +344,8 @@ ADMIN_BUCKET_REQUESTS = {
     "commitRelease": ORIGIN,
     "beginExport": {"bucket": "probed", "key": "secret"},
     "checkExport": 1,
+    "overwrite": {"origin": ORIGIN},
+    "adopt": {"origin": ORIGIN, "attempt": 1},
     "commitExport": {"exportId": 1, "attempt": 1, "origin": ORIGIN},
     "submit": {"kind": "refresh", "bucket": "probed"},
 }

@@ -143,6 +143,11 @@ link_bucket() {
   "$tfs" snapshot create "$linked" kept
   delete_object removed
   put_object added <(echo added)
+  # use_bucket then updates a version, adopts a file, and pins a clone.
+  put_object restored <(echo restored)
+  echo adopted >"$linked/.adopted"
+  put_object .adopted "$linked/.adopted"
+  "$tfs" clone "$linked/late" "$linked/.pinned"
 }
 # In a crashed sample, these commands are in the log of MDT0.
 use_bucket() {
@@ -170,6 +175,7 @@ interrupt_resync() {
   minicluster start ost1
   until_true 60 has_cursors
   minicluster stop ost1
+  ! grep "resync finished" "$cluster/log/ost0.log" || fail "the resync has ended; run this script again"
   echo "behind the cursor" | dd of="${files[0]}" conv=notrunc,fsync status=none
   await_settled
   "$tfs" set_param rebuild-rate=200 "$mnt"

@@ -41,7 +41,7 @@ inline constexpr uint64_t kChainsPerOstDefault = 8, kRebuildAfterDefault = 600,
 inline constexpr ParameterKind kAutoRebalance = {"auto-rebalance", 0, 1},
                                kRebalanceThreshold = {"rebalance-threshold", 1, 100},  // percent
                                kMoveRate = {"move-rate", 1, 1 << 20},  // MiB/s of the manager
-                               kHeat = {"heat", 0, 1},  // not set: on if any pool has a tier
+                               kHeat = {"heat", 0, 1},  // not set: on with tiers or buckets
                                // The milliseconds that count as an hour for heat and tiering.
                                kHeatHour = {"heat-hour-ms", 10, 3'600'000};
 inline constexpr uint64_t kRebalanceThresholdDefault = 10, kMoveRateDefault = 100,
@@ -52,11 +52,14 @@ inline constexpr ParameterKind kReservedPort = {"reserved-port", 0, 1};
 // Whether mounts return from writes and directory operations before the servers have replied. From
 // kLevelWriteBehind on. The default is 0.
 inline constexpr ParameterKind kWriteBehind = {"write-behind", 0, 1};
+// From kLevelSafeBuckets on. The default of the first is 1. Only MDT0 sets the second.
+inline constexpr ParameterKind kBucketPrefetch = {"bucket-prefetch", 0, 1},
+                               kBucketsLinked = {"buckets-linked", 0, 1};
 inline constexpr ParameterKind kParameterKinds[] = {
     kAutoRebalance, kChainsPerOst, kDefaultCopies, kCopiesInTwoRacks, kCopiesShareNodes,
     kEvictAfter,    kHeat,         kHeatHour,      kMoveRate,         kQosThreshold,
     kRebalanceThreshold, kRebuildAfter, kRebuildRate, kReservedPort, kScrubInterval, kScrubRate,
-    kWriteBehind};
+    kWriteBehind, kBucketPrefetch};
 
 // From fastest to slowest. The values are stored and sent.
 enum class Tier : uint8_t { kHot = 1, kWarm = 2, kCold = 3 };
@@ -91,6 +94,7 @@ struct ClusterConfig {
 
   bool isDraining(uint32_t index) const { return std::ranges::binary_search(draining, index); }
   bool isRemoved(uint32_t index) const { return std::ranges::binary_search(removed, index); }
+  bool hasBucketLinks() const { return valueOf(kBucketsLinked, 0) != 0; }
   bool isLost(uint32_t index, const std::string& uuid) const {
     for (auto& target : lostTargets)
       if (target.index == index && target.uuid == uuid) return true;

@@ -51,7 +51,10 @@ inline constexpr FeatureLevel kLevelBuckets = 13;
 // Each MDT stores how far the index of each OST has got, and so recognizes a restored disk image.
 inline constexpr FeatureLevel kLevelOstCommits = 14;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelOstCommits;
+// The MDS protects the last copy of a linked file, and stores the last export to each key.
+inline constexpr FeatureLevel kLevelSafeBuckets = 15;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelSafeBuckets;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -636,12 +636,21 @@ interface Session {
 
   # ---- buckets, from feature level 13 on (docs/design/buckets.md). Neither call counts against the session's 256 requests. ----
 
-  restore @39 (inode :UInt64, task :UInt64) -> (error :UInt16, message :Text, node :Node, task :UInt64) $Cxx.allowCancellation;
+  restore @39 (inode :UInt64, task :UInt64, wantsPart :Bool, offsetBytes :UInt64)
+      -> (error :UInt16, message :Text, node :Node, task :UInt64, arrived :ArrivedData) $Cxx.allowCancellation;
   # An application waits for the data of a released file. Replies when the file is not released, or within 5 s with EINPROGRESS:
   # ask again, with the reply's `task`. Only the layout of the node counts. EIO, ENOSPC: the restore has failed, see `message`.
+  # With `wantsPart`, it replies with EINPROGRESS and `arrived` as soon as the byte at that offset can be read.
 
   bucketCall @40 (inode :UInt64, identity :Identity, request :Data) -> (error :UInt16, reply :Data) $Cxx.allowCancellation;
   # Request and Reply of bucket/buckets.capnp, encoded by bucket/bucket_message.h.
+}
+
+struct ArrivedData {
+  # What an agent has synced of a file that it still restores. It is not verified yet.
+  fill @0 :Node;             # the agent's unnamed file; only its inode number, layout and grant count
+  ranges @1 :List(UInt64);   # pairs of an offset and a length, ascending
+  dataOnMdt @2 :Data;
 }
 
 const usedChainsPerCallMax :UInt32 = 4096;

@@ -18,6 +18,7 @@ namespace {
 constexpr const char* kBucketsCheck = "buckets";
 constexpr uint32_t kLongRestoreWaitSeconds = 300;
 constexpr int64_t kRecentBucketFailureSeconds = 900;
+constexpr int64_t kRecentBucketCorruptionSeconds = 86400;
 
 class BucketDiagnosis {
  public:
@@ -58,6 +59,14 @@ class BucketDiagnosis {
           "a read has waited for a restore for " + formatDuration(bucket.longestWaitSeconds),
           waitingReaders(bucket),
           "add agents, or run `tfs bucket load` before the job; see: " + command("status"));
+    if (!bucket.lastCorruption.empty() &&
+        nowSeconds - bucket.lastCorruptionSeconds < kRecentBucketCorruptionSeconds)
+      add(Severity::kNotice, "bucket_download_corrupt",
+          fmt::format("a download was corrupt at {}: {}", utcText(bucket.lastCorruptionSeconds),
+                      bucket.lastCorruption),
+          "its data was dropped, but a program may have read parts of it before",
+          "check the object, and the network and memory of the agents; set `verify-before-read` in "
+          "their configuration to keep such data from programs");
     if (bucket.failures != 0 &&
         nowSeconds - bucket.lastFailureSeconds < kRecentBucketFailureSeconds)
       add(Severity::kNotice, "bucket_task_failed",

@@ -16,6 +16,10 @@ void addBucketQueue(rpc::bucket::Status::Queue::Reader queue, BucketActivity& su
   sum.blockedFiles += queue.getBlockedFiles();
   sum.failures += queue.getFailures();
   sum.longestWaitSeconds = std::max(sum.longestWaitSeconds, queue.getLongestWaitSeconds());
+  if (queue.getLastCorruptionSeconds() > sum.lastCorruptionSeconds) {
+    sum.lastCorruptionSeconds = queue.getLastCorruptionSeconds();
+    sum.lastCorruption = queue.getLastCorruption().cStr();
+  }
   if (queue.getLastFailureSeconds() <= sum.lastFailureSeconds) return;
   sum.lastFailureSeconds = queue.getLastFailureSeconds();
   sum.lastFailure = queue.getLastFailure().cStr();
@@ -48,6 +52,7 @@ void BucketSurvey::add(uint16_t mdt, rpc::bucket::Reply::Reader reply) {
     links.push_back({.bucket = link.getBucket().cStr(),
                      .directory = {link.getDirectory()},
                      .source = link.getSource().cStr(),
+                     .endpoint = link.getEndpoint().cStr(),
                      .versioned = link.getVersioned(),
                      .refreshedSeconds = link.getRefreshedSeconds(),
                      .conflicts = link.getConflicts(),

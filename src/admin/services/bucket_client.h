@@ -49,6 +49,7 @@ struct LinkedBucket {
   std::string bucket;
   InodeId directory;
   std::string source = {};
+  std::string endpoint = {};
   bool versioned = false;
   int64_t refreshedSeconds = 0;
   uint64_t conflicts = 0, skipped = 0;
@@ -61,8 +62,8 @@ struct BucketActivity {
   std::vector<uint16_t> servedMdts;           // that an agent with this bucket has called
   uint64_t queued = 0, running = 0, blockedFiles = 0, failures = 0;
   uint32_t longestWaitSeconds = 0;
-  std::string lastFailure;
-  int64_t lastFailureSeconds = 0;
+  std::string lastFailure, lastCorruption;
+  int64_t lastFailureSeconds = 0, lastCorruptionSeconds = 0;
 };
 
 struct BucketSurvey {

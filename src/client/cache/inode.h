@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "client/base/ordered_access.h"
+#include "client/cache/arrived_data.h"
 #include "client/cache/forgotten.h"
 #include "client/cache/held_write.h"
 #include "client/cache/layout_guard.h"
@@ -97,6 +98,9 @@ struct Inode {
 
   ReadHints hints;
   std::atomic<uint64_t> shownSizeBytes{UINT64_MAX};  // that the upper cache was last given
+  // See EarlyReads. A handle fails once the count differs from that at its open.
+  std::atomic<uint32_t> failedChecks{0};
+  std::atomic<bool> hasUncheckedReads{false};
 
   Mutex mutex;         // guards all that follows
   bool known = false;  // attributes and layout are the MDS's last word
@@ -111,6 +115,8 @@ struct Inode {
   Attributes attributes;
   std::shared_ptr<const Layout> layout;
   LayoutGuard layoutGuard GUARDED_BY(mutex);
+  ArrivedPtr arrived GUARDED_BY(mutex);
+  Recorded<EarlyReadRecord> failedCheck GUARDED_BY(mutex);  // while such handles may be open
   std::shared_ptr<const std::string> data;  // all of it, if it came with its name: see Node
   Instant changedAt = 0;  // when the MDS last answered a change of it, or it was forgotten
   Instant recalledAt GUARDED_BY(mutex) = 0;

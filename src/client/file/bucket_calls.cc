@@ -32,12 +32,28 @@ void askAboutBucket(MdsClient& mds, uint16_t mdt, Ask ask, Decode decode, Answer
   mds.call(std::move(call));
 }
 
+ArrivedPtr decodeArrived(rpc::ArrivedData::Reader in) {
+  const Node fill = decodeNode(in.getFill());
+  KJ_REQUIRE(fill.layout != nullptr && !fill.layout->released, "the unnamed file has no data");
+  auto layout = std::make_shared<Layout>(*fill.layout);
+  layout->source = fill.attributes.inode;
+  ArrivedData arrived{std::move(layout), {}, toString(in.getDataOnMdt())};
+  const auto numbers = in.getRanges();
+  for (size_t i = 0; i + 1 < numbers.size(); i += 2)
+    arrived.ranges.push_back({numbers[i], numbers[i + 1]});
+  return std::make_shared<const ArrivedData>(std::move(arrived));
+}
+
 RestoreReply decodeRestoreReply(rpc::Session::RestoreResults::Reader results) {
   const bool isRestored = results.getError() == 0;
   RestoreReply reply{isRestored ? decodeNode(results.getNode()) : Node{}, results.getError(),
                      results.getMessage().cStr(), results.getTask()};
   const bool hasData = reply.layout != nullptr && !reply.layout->released;
   KJ_REQUIRE(!isRestored || hasData, "the restored file has no data");
+  if (results.hasArrived()) {
+    reply.arrived = decodeArrived(results.getArrived());
+    reply.arrivedGrant = results.getArrived().getFill().getGrant();
+  }
   return reply;
 }
 
@@ -59,9 +75,13 @@ void bucketCall(MdsClient& mds, uint16_t mdt, InodeId inode, Identity caller, st
   askAboutBucket<BucketReply>(mds, mdt, std::move(ask), decode, std::move(answer));
 }
 
-void requestRestore(MdsClient& mds, InodeId inode, uint64_t task, Answer<RestoreReply> answer) {
-  auto ask = about(inode, &rpc::Session::Client::restoreRequest,
-                   [task](auto& request) { request.setTask(task); });
+void requestRestore(MdsClient& mds, InodeId inode, uint64_t task,
+                    std::optional<uint64_t> offsetBytes, Answer<RestoreReply> answer) {
+  auto ask = about(inode, &rpc::Session::Client::restoreRequest, [=](auto& request) {
+    request.setTask(task);
+    request.setWantsPart(offsetBytes.has_value());
+    request.setOffsetBytes(offsetBytes.value_or(0));
+  });
   askAboutBucket<RestoreReply>(mds, inode.birthMdt(), std::move(ask), decodeRestoreReply,
                                std::move(answer));
 }

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
+#include "client/cache/arrived_data.h"
 #include "client/mds/mds_client.h"
 
 namespace trainfs::client {
@@ -24,7 +26,10 @@ struct RestoreReply : Node {
   int error = 0;
   std::string message = {};
   uint64_t task = 0;
+  ArrivedPtr arrived = nullptr;
+  uint64_t arrivedGrant = 0;
 };
-void requestRestore(MdsClient& mds, InodeId inode, uint64_t task, Answer<RestoreReply> answer);
+void requestRestore(MdsClient& mds, InodeId inode, uint64_t task,
+                    std::optional<uint64_t> offsetBytes, Answer<RestoreReply> answer);
 
 }  // namespace trainfs::client

@@ -3,6 +3,7 @@
 // which is a data worker or the MDS thread, or on the caller's thread if no request was needed.
 #pragma once
 
+#include "client/file/io/early_reads.h"
 #include "client/file/io/file_changes.h"
 #include "client/file/io/file_handles.h"
 #include "client/file/io/file_sync.h"
@@ -26,6 +27,7 @@ class FileIo {
   FileLayouts& layouts() { return layouts_; }
   FileSync& syncs() { return syncs_; }
   FileReads& reads() { return reads_; }
+  EarlyReads& earlyReads() { return earlyReads_; }
   FileWrites& writes() { return writes_; }
   FileChanges& changes() { return changes_; }
   FileHandles& handles() { return handles_; }
@@ -38,6 +40,7 @@ class FileIo {
   FileLayouts layouts_{context_, attributes_};
   FileSync syncs_{context_, reports_, layouts_};
   FileReads reads_{context_, attributes_, restores_, layouts_};
+  EarlyReads earlyReads_{context_, restores_, reads_};
   FileWrites writes_;
   FileChanges changes_{context_, reports_, attributes_, layouts_, writes_};
   FileHandles handles_{context_, reports_, attributes_, layouts_, reads_};

@@ -12,14 +12,15 @@
 
 namespace trainfs::client {
 
-void ReadHeat::mapChanged(const ClusterMap& map) {
+void ReadHeat::mapChanged(const ClusterMap& map, bool hasReadOnlyKey) {
   // An update has no configuration unless that has changed.
   if (map.mdt != 0 || map.config.version == 0) return;
   const uint64_t delayMs = tiering::reportDelayMs(map.config.valueOf(kHeatHour, kHeatHourDefault));
   // Under a shorter hour, the reads up to the pending alarm would look like a burst.
   if (delayMs_.exchange(delayMs) > delayMs && scheduled_.exchange(false)) schedule();
   sizesMatter_ = tiering::hasSizeRules(map.config.tierRules);
-  enabled_ = tiering::tracksHeat(map.config);
+  // The MDS takes the reports of a read-only key only while a bucket is linked.
+  enabled_ = tiering::tracksHeat(map.config) && (!hasReadOnlyKey || map.config.hasBucketLinks());
 }
 
 bool ReadHeat::counts(int flags) const {

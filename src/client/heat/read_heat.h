@@ -21,7 +21,7 @@ class ReadHeat {
  public:
   ReadHeat(MdsClient& mds, Alarms& alarms) : mds_(mds), alarms_(alarms) {}
 
-  void mapChanged(const ClusterMap& map);
+  void mapChanged(const ClusterMap& map, bool hasReadOnlyKey);
   // True if a rule places files by their size.
   bool sizesMatter() const { return sizesMatter_.load(std::memory_order_relaxed); }
 

@@ -55,40 +55,102 @@ ReadAhead::Reader readerOf(const ReadRequest& request) {
   return request.fillsPageCache ? ReadAhead::Reader::kCached : ReadAhead::Reader::kUncached;
 }
 
+struct HandleRead {
+  CallPtr call;
+  InodePtr inode;
+  uint32_t failedChecksAtOpen = 0;
+  ReadRequest request;
+  Answer<ReadAhead::Parts> answer;
+
+  FileRange range() const { return {request.offsetBytes, request.buffer.size()}; }
+  bool hasFailed() const { return inode->failedChecks != failedChecksAtOpen; }
+  EarlyReads& earlyReads() const { return call->client().files().earlyReads(); }
+};
+using HandleReadPtr = std::shared_ptr<const HandleRead>;
+
+void readOrRestore(const HandleReadPtr& read);
+
+void deliverRead(const HandleRead& read, ReadAhead::Parts parts, bool dropsPages) {
+  if (read.hasFailed()) return read.answer(Errno(EIO));
+  auto& client = read.call->client();
+  if (dropsPages) client.upperCache().invalidatePagesLater(read.inode->id);
+  client.accessTimes().read(read.inode, read.request.flags);
+  read.answer(parts);
+}
+
+// Runs `next` a moment later, or when the running check of the file's early reads has ended.
+void afterCheck(const HandleReadPtr& read, std::function<void()> next) {
+  constexpr std::chrono::milliseconds kInterval{5};
+  read->call->client().alarms().after(kInterval, [read, next = std::move(next)] {
+    if (read->call->hasGivenUp()) return read->answer(Errno(EINTR));
+    if (read->earlyReads().isChecking(*read->inode)) return afterCheck(read, next);
+    next();
+  });
+}
+
+// An error waits for a running check, so that a program that opens the file again has a good
+// handle.
+void readAfterRestore(const HandleReadPtr& read, std::optional<uint64_t> offsetBytes) {
+  auto next = [read](Status restored) {
+    if (restored) return readOrRestore(read);
+    if (restored.error() != Errno(EIO) || !read->inode->hasUncheckedReads)
+      return read->answer(restored.error());
+    afterCheck(read, [read] { read->answer(Errno(EIO)); });
+  };
+  awaitRestore(read->call, read->inode, read->request.transfer, std::move(next), offsetBytes);
+}
+
+void readReleased(const HandleReadPtr& read, bool dropsPages) {
+  const auto plan = read->earlyReads().plan(*read->inode, read->range());
+  if (!plan.arrived) return readAfterRestore(read, plan.missingOffsetBytes);
+  auto done = [read, dropsPages](Status status) {
+    if (status.errnoOrZero() == kFileIsReleased) return readAfterRestore(read, std::nullopt);
+    if (!status) return read->answer(status.error());
+    const iovec whole{read->request.buffer.data(), read->request.buffer.size()};
+    deliverRead(*read, {&whole, 1}, dropsPages);
+  };
+  const auto& request = read->request;
+  read->earlyReads().read(
+      {read->inode, plan.arrived, request.offsetBytes, request.buffer, request.transfer},
+      read->call->client().upperCache(), std::move(done));
+}
+
+void finishRead(const HandleReadPtr& read, const Result<ReadAhead::Parts>& parts, bool dropsPages) {
+  if (parts.errnoOrZero() == kFileIsReleased) return readReleased(read, dropsPages);
+  if (!parts) return read->answer(parts);
+  if (!read->inode->hasUncheckedReads) return deliverRead(*read, *parts, dropsPages);
+  // This may be the program's last read, and so the last chance to report wrong bytes.
+  if (read->request.transfer) read->request.transfer->rewind();
+  if (seemsReleased(*read->inode)) return readAfterRestore(read, std::nullopt);
+  afterCheck(read, [read] { readOrRestore(read); });
+}
+
 // A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
 // another client has begun to write the file. That client then has the pages recalled after each
 // write. If that cannot be arranged, the pages are dropped as soon as they have been read: the
 // invalidation waits in the kernel for the reply to the read.
-void readOrRestore(const CallPtr& call, const InodePtr& inode, ReadRequest request,
-                   Answer<ReadAhead::Parts> answer) {
-  auto& client = call->client();
-  const bool fillsPageCache = request.fillsPageCache;
-  const FileRange range{request.offsetBytes, request.buffer.size()};
-  auto start = [&client, call, inode, request = std::move(request),
-                answer = std::move(answer)](Result<bool> mustDropPages) mutable {
-    if (!mustDropPages) return answer(mustDropPages.error());
-    auto finish = [call, inode, drop = *mustDropPages, request,
-                   answer = std::move(answer)](Result<ReadAhead::Parts> parts) {
-      if (parts.errnoOrZero() == kFileIsReleased)
-        return repeatAfterRestore(call, inode, request.transfer, answer,
-                                  [=] { readOrRestore(call, inode, request, answer); });
-      if (!parts) return answer(parts);
-      if (drop) call->client().upperCache().invalidatePagesLater(inode->id);
-      call->client().accessTimes().read(inode, request.flags);
-      answer(parts);
+void readOrRestore(const HandleReadPtr& read) {
+  if (read->hasFailed()) return read->answer(Errno(EIO));
+  auto& client = read->call->client();
+  auto start = [&client, read](Result<bool> mustDropPages) {
+    if (!mustDropPages) return read->answer(mustDropPages.error());
+    auto finish = [read, drop = *mustDropPages](const Result<ReadAhead::Parts>& parts) {
+      finishRead(read, parts, drop);
     };
+    const auto& request = read->request;
     const auto reader = readerOf(request);
-    client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(finish),
-                            request.transfer, request.retain);
+    client.readAhead().read(read->inode, request.offsetBytes, request.buffer, reader,
+                            std::move(finish), request.transfer, request.retain);
     if (reader == ReadAhead::Reader::kCached)
-      client.openAhead().read(*inode, request.buffer.size());
+      client.openAhead().read(*read->inode, request.buffer.size());
   };
-  auto prepare = [&client, inode, fillsPageCache, start = std::move(start)]() mutable {
-    if (!fillsPageCache) return start(false);
-    client.files().reads().fill(inode, std::move(start));
+  auto prepare = [&client, read, start = std::move(start)]() mutable {
+    if (!read->request.fillsPageCache) return start(false);
+    client.files().reads().fill(read->inode, std::move(start));
   };
-  if (inode->writes.isIdle()) return prepare();
-  inode->writes.beforeRead(range, fillsPageCache, makeWaiter(std::move(prepare)));
+  auto& writes = read->inode->writes;
+  if (writes.isIdle()) return prepare();
+  writes.beforeRead(read->range(), read->request.fillsPageCache, makeWaiter(std::move(prepare)));
 }
 
 // If the file did not end where the upper cache believed, its pages there are stale.
@@ -183,14 +245,15 @@ std::function<void()> withdrawal(Client& client, const InodePtr& inode, const Tr
 }
 
 void awaitRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
-                  Answer<Done> answer) {
+                  Answer<Done> answer, std::optional<uint64_t> offsetBytes) {
   auto place = call->admitRestoreWait();
   if (!place) return answer(Errno(ENOBUFS));
   if (transfer) transfer->exchangePlace(std::exchange(place, nullptr));
   auto isUnwanted = [call, place = std::move(place), unwanted = unwantedOf(transfer)] {
     return mayHaveChanged(unwanted) || call->hasGivenUp();
   };
-  call->client().files().restores().wait(inode, std::move(isUnwanted), std::move(answer));
+  call->client().files().restores().wait(inode, std::move(isUnwanted), std::move(answer),
+                                         offsetBytes);
 }
 
 void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
@@ -199,7 +262,8 @@ void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
   const auto inode = handle.inode;
   call->onGiveUp(withdrawal(client, inode, request.transfer, Direction::kRead));
   client.heat().read(*inode, {request.offsetBytes, request.buffer.size()}, request.flags);
-  readOrRestore(call, inode, std::move(request), std::move(answer));
+  readOrRestore(std::make_shared<const HandleRead>(
+      HandleRead{call, inode, handle.failedChecksAtOpen, std::move(request), std::move(answer)}));
 }
 
 Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& handle,

@@ -23,7 +23,7 @@ std::function<void()> withdrawal(Client& client, const InodePtr& inode, const Tr
 // the inode. Its `transfer`, which may be null, has not begun and gives up its slot. ENOBUFS: too
 // many calls are waiting.
 void awaitRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
-                  Answer<Done> answer);
+                  Answer<Done> answer, std::optional<uint64_t> offsetBytes = std::nullopt);
 // What a call does if its result is kFileIsReleased: it waits for that, and then runs `again`.
 template <typename T, typename Again>
 void repeatAfterRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,

@@ -50,6 +50,8 @@ FileHandle finishHandle(const CallContext& call, FileHandle handle) {
   const MutexLock lock(inode.mutex);
   handle.losses = inode.losses.newMark();
   handle.lossesAtOpen = inode.losses.count();
+  handle.failedChecksAtOpen = inode.failedChecks;
+  if (inode.open.handles() == 1) inode.failedCheck = {};
   handle.appendOnly = handle.writing && (inode.attributes.flags & FS_APPEND_FL) != 0;
   return handle;
 }
@@ -228,7 +230,11 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
     }
     if (!handle.writing) hintDataOnMdt(client, *handle.inode);
     client.heat().opened(handle.inode->id, flags);
-    answer(finishHandle(*call, handle));
+    if (!handle.writing || !handle.inode->hasUncheckedReads)
+      return answer(finishHandle(*call, handle));
+    // A mapping would write unverified pages back. There are no new ones while it is open.
+    client.upperCache().invalidatePages(
+        handle.inode->id, [call, handle, answer] { answer(finishHandle(*call, handle)); });
   };
   auto start = [call, inode, writing, opened = std::move(opened)]() mutable {
     if (call->hasGivenUp()) return opened(Errno(EINTR));

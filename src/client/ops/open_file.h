@@ -23,6 +23,7 @@ struct FileHandle {
   bool executing = false;
   uint64_t lossesAtOpen = 0;                // Losses::count()
   std::shared_ptr<HandleUsers> users = {};  // null unless it is for writing
+  uint32_t failedChecksAtOpen = 0;          // Inode::failedChecks
 };
 
 // The flag that the kernel adds for execve(2). An open with it fails with ETXTBSY while another

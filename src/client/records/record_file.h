@@ -41,6 +41,7 @@ enum class RecordKind : uint8_t {
   kHold = 13,
   kMove = 14,
   kLostChange = 15,
+  kEarlyRead = 16,
 };
 
 template <typename T>
@@ -48,7 +49,7 @@ class Recorded;
 
 class RecordFile {
  public:
-  static constexpr uint32_t kVersion = 3;                   // the newest; a new file has version 1
+  static constexpr uint32_t kVersion = 4;                   // the newest; a new file has version 1
   static constexpr size_t kChunkBytes = size_t{256} << 10;  // holds records of one kind
   static constexpr size_t kBytesMax = size_t{16} << 30;
 
@@ -96,7 +97,7 @@ class RecordFile {
   template <typename T>
   friend class Recorded;
   static constexpr unsigned kNumberBits = 42;
-  static constexpr size_t kKinds = 16;
+  static constexpr size_t kKinds = 17;
 
   struct Head;
   struct Chunk {

@@ -92,6 +92,15 @@ struct LossRecord {
 };
 static_assert(sizeof(LossRecord) == 24);
 
+// See EarlyReads.
+struct EarlyReadRecord {
+  static constexpr RecordKind kKind = RecordKind::kEarlyRead;
+  static constexpr uint32_t kFirstVersion = 4;
+  InodeId inode;
+  InodeId fill;  // that unchecked bytes were read from; none: a check has failed
+};
+static_assert(sizeof(EarlyReadRecord) == 16);
+
 // One fact about the locks of one owner on one file. `name` is the owner's number at the MDS.
 struct LockRecord {
   static constexpr RecordKind kKind = RecordKind::kLock;

@@ -8,12 +8,21 @@ namespace trainfs::client {
 
 namespace {
 
+// Handles other than the new one may have read a corrupt download; see EarlyReads.
+bool hasFailedHandles(Inode& inode) {
+  if (inode.failedChecks == 0) return false;
+  const MutexLock lock(inode.mutex);
+  return inode.open.handles() > 1;
+}
+
 // The kernel fixes the cache mode at open. docs/design/fuse.md has the table and the reasons.
 void chooseCacheMode(FuseMount& mount, KernelHandle& handle, int flags, bool alone) {
   const auto& file = handle.file;
   if (!file.mappable || (file.writing && (flags & O_APPEND) != 0)) return;
   if (!mount.kernelFeatures().mapsDirectIo || file.executing) {
     handle.cached = true;
+  } else if (hasFailedHandles(*file.inode)) {
+    handle.cached = false;  // or those would read its pages, and miss their error
   } else if (!alone) {
     handle.cached = Streaming::wantsPages(*file.inode);
   } else if (file.writing) {

@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <climits>
+#include <span>
 #include <utility>
 
 #include "client/ops/attribute_ops.h"
@@ -10,11 +12,14 @@
 #include "library/agent/trainfs_agent.h"
 #include "library/api/handles.h"
 #include "library/ops/attributes.h"
+#include "library/ops/listing.h"
 
 using namespace trainfs;
 using namespace trainfs::library;
 
 namespace {
+
+constexpr const char* kFolderKeyXattr = "trusted.trainfs.folder";
 
 // A request to an MDT that does not exist would wait for ever.
 bool mayExist(const Call& call, InodeId inode) {
@@ -83,6 +88,40 @@ Task<InodeId> obtainDirectory(Call& call, InodeId parent, std::string name, SetA
   co_return made.inode;
 }
 
+// The agent may run as any user.
+client::CallPtr contextOfRoot(const Call& call) {
+  return std::make_shared<client::CallContext>(call.client(), Identity{0, 0, {}}, 0);
+}
+
+Task<Done> removeSubdirectory(Call& call, client::RmdirOp op) {
+  if (const auto writable = call.mayChange(); !writable) co_return writable.error();
+  const auto found = co_await findEntry(call, op.parent, op.name);
+  if (!found) co_return found.error();
+  auto replied = call.reply<Done>();
+  client::ops::rmdir(contextOfRoot(call), op, replied.callback());
+  co_return co_await replied;
+}
+
+Task<size_t> readEntriesAfter(Call& call, InodeId directory, uint64_t& cookie,
+                              std::span<trainfs_dirent> entries) {
+  library::Listing listing(call.client(), directory, false);
+  co_return co_await listing.read(call, cookie, entries);
+}
+
+Task<std::string> readFolderKey(Call& call, InodeId directory) {
+  std::string name = kFolderKeyXattr;
+  co_return co_await call.start<std::string>(client::ops::getXattr, directory, std::move(name));
+}
+
+Task<Done> writeFolderKey(Call& call, InodeId directory, std::string key) {
+  if (const auto writable = call.mayChange(); !writable) co_return writable.error();
+  auto replied = call.reply<Done>();
+  client::ops::setXattr(contextOfRoot(call),
+                        {.inode = directory, .name = kFolderKeyXattr, .value = std::move(key)},
+                        replied.callback());
+  co_return co_await replied;
+}
+
 Task<std::string> pathBelow(Call& call, InodeId inode, InodeId top) {
   for (NameCursor after;;) {
     auto replied = call.reply<NamesPage>();
@@ -146,6 +185,45 @@ int trainfs_agent_mkdir(trainfs_volume* volume, uint64_t directory, const char* 
     });
     if (obtained) *inode = obtained->value;
     return returnCode(obtained);
+  });
+}
+
+int trainfs_agent_rmdir(trainfs_volume* volume, uint64_t directory, const char* name,
+                        uint64_t inode) {
+  if (volume == nullptr || name == nullptr) return -EFAULT;
+  return guarded([&] {
+    const client::RmdirOp op{.parent = InodeId{directory}, .name = name, .meant = InodeId{inode}};
+    const auto act = [&](Call& call) { return removeSubdirectory(call, op); };
+    return returnCode(runOnInode<Done>(*volume, op.parent, act));
+  });
+}
+
+int trainfs_agent_readdir(trainfs_volume* volume, uint64_t directory, uint64_t* cookie,
+                          struct trainfs_dirent* entries, size_t count) {
+  if (volume == nullptr || cookie == nullptr || entries == nullptr) return -EFAULT;
+  if (count == 0 || count > INT_MAX) return -EINVAL;
+  return guarded([&] {
+    return returnCode(runOnInode<size_t>(*volume, InodeId{directory}, [&](Call& call) {
+      return readEntriesAfter(call, InodeId{directory}, *cookie, {entries, count});
+    }));
+  });
+}
+
+int trainfs_agent_get_folder(trainfs_volume* volume, uint64_t directory, char* buffer,
+                             size_t size) {
+  if (volume == nullptr) return -EFAULT;
+  return guarded([&] {
+    const auto act = [&](Call& call) { return readFolderKey(call, InodeId{directory}); };
+    const auto key = runOnInode<std::string>(*volume, InodeId{directory}, act);
+    return returnCode(copyOut(key, buffer, size));
+  });
+}
+
+int trainfs_agent_set_folder(trainfs_volume* volume, uint64_t directory, const char* key) {
+  if (volume == nullptr || key == nullptr) return -EFAULT;
+  return guarded([&] {
+    const auto act = [&](Call& call) { return writeFolderKey(call, InodeId{directory}, key); };
+    return returnCode(runOnInode<Done>(*volume, InodeId{directory}, act));
   });
 }
 

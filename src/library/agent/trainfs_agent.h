@@ -26,6 +26,19 @@ void trainfs_agent_free(char* reply);
  * unnamed file of `beginFill`. Closing that one discards it. Reads leave the atime as it is. */
 int trainfs_agent_open(trainfs_volume* volume, uint64_t inode, int flags, trainfs_file** file);
 
+/* A released file, its origin, and all of its verified data. */
+struct trainfs_agent_object {
+  uint64_t inode;
+  const char *bucket, *key, *version, *etag;
+  const void* data;
+  size_t size;
+  int error; /* the result: 0, or an errno */
+};
+/* Restores up to `fillsMax` files of one MDT, each of at most 16 MiB, with two commands. After an
+ * error, of the call or of one file, `beginFill` may still work. */
+int trainfs_agent_restore(trainfs_volume* volume, struct trainfs_agent_object* objects,
+                          size_t count);
+
 int trainfs_agent_stat(trainfs_volume* volume, uint64_t inode, struct trainfs_stat* result);
 int trainfs_agent_lookup(trainfs_volume* volume, uint64_t directory, const char* name,
                          struct trainfs_stat* result);
@@ -34,6 +47,18 @@ int trainfs_agent_lookup(trainfs_volume* volume, uint64_t directory, const char*
  * missing. ENOTDIR: the name leads to something else. */
 int trainfs_agent_mkdir(trainfs_volume* volume, uint64_t directory, const char* name, uint32_t uid,
                         uint32_t gid, uint32_t mode, uint64_t* inode);
+
+/* Removes an empty subdirectory. ESTALE: the name no longer leads to `inode`. */
+int trainfs_agent_rmdir(trainfs_volume* volume, uint64_t directory, const char* name,
+                        uint64_t inode);
+
+/* As trainfs_readdir() without TRAINFS_WITH_STAT. `*cookie` is 0 at first. */
+int trainfs_agent_readdir(trainfs_volume* volume, uint64_t directory, uint64_t* cookie,
+                          struct trainfs_dirent* entries, size_t count);
+
+/* The key of the folder that a directory stands for. The first returns its length, or ENODATA. */
+int trainfs_agent_get_folder(trainfs_volume* volume, uint64_t directory, char* buffer, size_t size);
+int trainfs_agent_set_folder(trainfs_volume* volume, uint64_t directory, const char* key);
 
 /* One path of the inode below the directory `top`, without a leading slash. Returns its length.
  * ENOENT: it has no name there. */

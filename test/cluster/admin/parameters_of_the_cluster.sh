@@ -4,6 +4,7 @@ cluster_without all # It reads the log of the one server of each MDT.
 up_options=(--mdts 2)
 start_cluster 2 "$mnt" "$WORK/other"
 expect "auto-rebalance=0
+bucket-prefetch=1
 chains-per-ost=8
 copies=3
 copies-in-two-racks=0

@@ -52,7 +52,12 @@ for key in "${bad[@]}"; do grep -qF "skipped the key '$key'" notes || fail "$key
 expect "changed dir file gone large missing waits" echo "$(cd "$data" && echo *)"
 s3_clear
 s3_list_also main/file/below
-grep -qF "skipped the key 'file/below'" <("$tfs" bucket refresh "$data" 2>&1) || fail "a key below a file is not reported"
+"$tfs" bucket refresh "$data"
+[ -f "$data/file/below" ] || fail "a file hides a folder"
+echo local >"$data/local"
+s3_list_also main/local/below
+"$tfs" bucket refresh "$data" 2>notes
+grep -qF "skipped the key 'local/below'" notes || fail "a key below a local file is not reported"
 s3_clear
 "$tfs" bucket link "$mnt/other" other
 

@@ -31,9 +31,10 @@ s3_reset
 diff -r tree "$data"
 expect 3 s3_count get some/prefix/a/large
 expect 6 s3_count get
-expect 6 s3_count all
+expect 1 s3_count head some/prefix/a/large # for its checksum
+expect 7 s3_count all
 diff -r tree "$data"
-expect 6 s3_count all
+expect 7 s3_count all
 expect_soon $(((17 << 20) + 15)) agent_metric trainfs_bucket_agent_downloaded_bytes_total
 
 "$tfs" hsm_release "$data/a/b/small"
@@ -56,7 +57,8 @@ sync "$data/result"
 expect result get_object some/prefix/result
 s3_reset
 "$tfs" bucket export "$data"
-expect 0 s3_count all
+expect 6 s3_count head # Each object is still there.
+expect 6 s3_count all
 ! agent_metric trainfs_bucket_agent_absent || fail "a metric that does not exist has a value"
 stop_agent
 ! agent_metric trainfs_bucket_agent_downloaded_bytes_total || fail "an agent that is down has metrics"

@@ -127,7 +127,7 @@ expect 0 s3_count delete
 echo "-- a refresh leaves the last copy of a result"
 delete_object renamed
 "$tfs" bucket refresh "$data" 2>conflicts
-grep -q "renamed.*exported object is gone" conflicts || fail "no conflict: $(cat conflicts)"
+grep -q "renamed.*may be the last copy" conflicts || fail "no conflict: $(cat conflicts)"
 expect four cat "$data/renamed"
 fails_with "no longer the current version" "$tfs" hsm_release "$data/renamed"
 for name in renamed lost; do put_object $name <(echo foreign); done # The first may have its name on another MDT.

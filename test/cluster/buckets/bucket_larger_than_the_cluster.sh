@@ -22,6 +22,7 @@ mkdir shards
 for i in {10..41}; do head -c 4M /dev/urandom >"shards/$i"; done
 put_tree shards/ shards
 put_object changed shards/10
+"$tfs" set_param bucket-prefetch=off "$mnt" # A part of a shuffled pass can be in order, and the limits below are exact.
 start_agent 0
 start_agent 1
 "$tfs" bucket link "$data" corpus

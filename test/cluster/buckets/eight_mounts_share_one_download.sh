@@ -29,5 +29,5 @@ expect_soon 3 s3_count held # ranges of 8 MiB
 s3_clear
 for reader in "${readers[@]}"; do wait "$reader"; done
 for each in "${mounts[@]}"; do cmp shard <(dd if="$each/data/shard" iflag=direct bs=1M status=none); done
-expect 3 s3_count all
+expect 3 s3_count get
 expect_soon $((20 << 20)) s3_count bytes

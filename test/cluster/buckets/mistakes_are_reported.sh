@@ -108,4 +108,5 @@ says 0 "removed 1 file" bucket unlink --drop --force corpus "$mnt"
 "$tfs" clone "$data/.snapshots/later/b" "$data/b"
 put_object unrelated/c <(echo third)
 delete_object unrelated/b
-says 0 "1 file created" bucket link --merge "$data" corpus
+says 7 "would remove 1 of 1 file" bucket link --merge "$data" corpus
+says 0 "1 file created" bucket refresh --force "$data"

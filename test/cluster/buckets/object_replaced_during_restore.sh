@@ -29,7 +29,7 @@ read_during() {
 read_fails() { # KEY
   ! wait $reader || fail "the read of $1 has succeeded"
   grep -q "Input/output error" error || fail "$(cat error)"
-  expect 0 stat -c %s copy
+  cmp -n "$(stat -c %s copy)" old copy
   expect 1 released_files "$data/$1"
 }
 import() { put_object "$1" old && "$tfs" bucket refresh "$data"; }

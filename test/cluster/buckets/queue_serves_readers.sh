@@ -34,9 +34,9 @@ expect 0 counted prefetches_total
 expect 3 s3_count get
 
 mapfile -t images < <(find train -type f | shuf)
-# The first 60 reads earn the credit for all files. The reader waits, so that it cannot overtake the leader.
-cat "${images[@]:0:60}" >/dev/null
-until_true 60 has_counted prefetches_total 300
+# The first 150 reads earn the credit for most files. The reader waits, so that it cannot overtake the leader.
+cat "${images[@]:0:150}" >/dev/null
+until_true 60 has_counted prefetches_total 200
 expect "$(printf '%s\n' "${images[@]}")" cat "${images[@]}"
 expect_soon 400 counted restored_files_total
 expect 400 s3_count get

@@ -26,7 +26,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
-  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level14}-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level15}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)
@@ -87,6 +87,7 @@ restored 9
   expect $'restored\ndirty\nchanged\nexported' cat restored dirty exported
   expect $'9\n13' stat -c %s released late
   expect 1 grep -c '^195 ' large
+  [ "$filled_at" -lt 15 ] || expect $'.adopted 9\n.pinned 9' bucket_flags .adopted .pinned
 )
 bucket_flags() {
   "$tfs" hsm_state --json "$@" | python3 -c 'import json, sys; [print(each["path"], each["flags"]) for each in map(json.loads, sys.stdin)]'

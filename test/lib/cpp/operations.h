@@ -119,7 +119,12 @@ inline std::vector<Operation> oneOfEachOperation() {
           ReleaseDataOp{{1}, origin},
           BeginExportOp{{1}, "bucket", "a/key", 2},
           CommitExportOp{{1}, 2, 3, origin},
-          StoreOstCommitsOp{{{1, 2, 3, 4}}}};
+          StoreOstCommitsOp{{{1, 2, 3, 4}}},
+          UpdateVersionsOp{{{{1}, origin, "v2"}}},
+          PinOriginsOp{origin, {{1}, {2}}},
+          AdoptOp{{1}, origin, 2, true, true, 3},
+          BeginFillsOp{{BeginFillOp{{1}, origin, {2}, layout}}},
+          EndFillsOp{{EndedFill{{{1}, {2}, origin}, 3}}}};
 }
 
 }  // namespace trainfs::mds

@@ -92,6 +92,15 @@ T onlyRecord(RecordFile& file) {
   return *records.front();
 }
 
+TEST_CASE("the early reads in records of version 4 are read", "[restart]") {
+  const std::vector<SampleRecord> sample = {{16, 16, "0a00000000000000 0b00000000000000"}};
+  const auto file = RecordFile::open(memoryFileWith(sampleRecordFile(4, sample)));
+  file->load();
+  const auto record = onlyRecord<EarlyReadRecord>(*file);
+  CHECK(record.inode == InodeId{10});
+  CHECK(record.fill == InodeId{11});
+}
+
 TEST_CASE("the lost changes in records of version 3 are read", "[restart]") {
   // A directory, its entry "lock", and a file whose rename has failed. Never change them.
   const std::vector<SampleRecord> sample = {

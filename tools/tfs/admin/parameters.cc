@@ -24,6 +24,7 @@ struct ParameterForm {
   std::optional<uint64_t> fallback;  // none: the default depends on the server
 };
 constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
+                                    {kBucketPrefetch, ValueUnit::kNone, 1},
                                     {kChainsPerOst, ValueUnit::kNone, kChainsPerOstDefault},
                                     {kDefaultCopies, ValueUnit::kNone, 1},
                                     {kCopiesInTwoRacks, ValueUnit::kNone, 0},
@@ -123,7 +124,7 @@ bool parseAssignment(const std::string& word, ParameterValue& assignment) {
   if ((name == kQosThreshold.name || name == kRebalanceThreshold.name) && value.ends_with('%'))
     value.pop_back();
   if (name == kAutoRebalance.name || name == kHeat.name || name == kReservedPort.name ||
-      name == kWriteBehind.name) {
+      name == kWriteBehind.name || name == kBucketPrefetch.name) {
     value = lowerCase(value);
     if (value == "on" || value == "yes" || value == "true") value = "1";
     if (value == "off" || value == "no" || value == "false") value = "0";
@@ -215,7 +216,8 @@ Rebalancing, draining and tiers (feature level 5):
                          (default: 10)
   move-rate=RATE         limit of the data that trainfs-manager moves, per second
                          (default: 100M for each OST; a value that is set counts for all together)
-  heat=on|off            let clients report which files they read (default: on if a pool has a tier)
+  heat=on|off            let clients report which files they read (default: on if a pool has a tier
+                         or a bucket is linked)
   heat-hour-ms=N         milliseconds that count as an hour for heat, for tests (default: 3600000)
 
 Access without a key (feature level 6):
@@ -225,6 +227,9 @@ Access without a key (feature level 6):
 Mounts (feature level 11):
   write-behind=on|off    let writes and directory operations return before the servers reply; a
                          node's crash or an eviction can lose what was never synced (default: off)
+
+Linked buckets (feature level 15):
+  bucket-prefetch=on|off download files that jobs are likely to read next (default: on)
 
   -P                     accepted for compatibility; all changes are persistent
 

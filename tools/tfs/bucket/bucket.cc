@@ -17,8 +17,8 @@ struct BucketVerb {
 
 constexpr const char* kExpectedLink = "a linked directory, or NAME [PATH|SOURCE]";
 constexpr const char* kExpectedTrees = "at least one file or directory";
-constexpr BucketVerb kBucketVerbs[] = {{"link", "merge quiet", 2, 2, "DIR and NAME"},
-                                       {"refresh", "quiet", 1, 2, kExpectedLink},
+constexpr BucketVerb kBucketVerbs[] = {{"link", "merge force quiet", 2, 2, "DIR and NAME"},
+                                       {"refresh", "force quiet", 1, 2, kExpectedLink},
                                        {"status", "scan dirty", 0, 2, "[NAME] [PATH|SOURCE]"},
                                        {"unlink", "load drop force quiet", 1, 2, kExpectedLink},
                                        {"load", "force quiet verbose", 1, SIZE_MAX, kExpectedTrees},
@@ -81,8 +81,8 @@ int runBucket(int argc, char** argv) {
                            [&] { return runBucketVerb(verb->name, words, options); });
 }
 
-constexpr const char* kBucketHelp = R"(Usage: tfs bucket link [--merge] DIR NAME
-       tfs bucket refresh DIR | NAME [PATH|SOURCE]
+constexpr const char* kBucketHelp = R"(Usage: tfs bucket link [--merge] [--force] DIR NAME
+       tfs bucket refresh [--force] DIR | NAME [PATH|SOURCE]
        tfs bucket status [--scan | --dirty] [NAME] [PATH|SOURCE]
        tfs bucket unlink [--load | --drop] [--force] DIR | NAME [PATH|SOURCE]
        tfs bucket load [--force] PATH...
@@ -108,7 +108,9 @@ SOURCE is HOST[,HOST...]:/FSNAME. After an interruption, run a command again to 
       --dirty            status: only list the files with changes that are not in the bucket
       --load             unlink: first download all released files, also those in snapshots
       --drop             unlink: remove the released files in DIR, but not those in snapshots
-  -f, --force            load, unlink --load: start even if the data exceeds the free space;
+  -f, --force            refresh: go on even if that removes over half of the files;
+                         link: the same, and accept a url or endpoint that has other objects;
+                         load, unlink --load: start even if the data exceeds the free space;
                          unlink --drop: also remove released files outside DIR
   -v, --verbose          load, release, export: print the path of each file that is done
   -q, --quiet            print neither the progress nor the result

@@ -13,7 +13,7 @@ struct BucketOptions {
   bool merges = false;                     // link
   bool scans = false, listsDirty = false;  // status
   bool loads = false, drops = false;       // unlink
-  bool forces = false;                     // load and unlink
+  bool forces = false;                     // link, refresh, load and unlink
 };
 
 int linkBucket(const std::string& directory, const std::string& name, const BucketOptions& options);

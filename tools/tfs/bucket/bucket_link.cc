@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -29,8 +30,9 @@ constexpr std::chrono::milliseconds kLinkTaskWait{250};
 constexpr std::chrono::seconds kBucketProbeTimeout{60};
 constexpr int kEarlierLinkDepthMax = 32;
 
-void printTaskNotes(rpc::bucket::Progress::Reader progress) {
-  for (const auto note : progress.getNotes()) warning(kBucketCommand, note.cStr());
+void printNewTaskNotes(rpc::bucket::Progress::Reader progress, std::set<std::string>& printed) {
+  for (const auto note : progress.getNotes())
+    if (printed.insert(note.cStr()).second) warning(kBucketCommand, note.cStr());
 }
 
 // Runs a probe or a refresh to its end, and returns the last reply.
@@ -39,32 +41,34 @@ BucketReply runLinkTask(BucketAdmin& admin, rpc::bucket::TaskKind kind, const st
   const bool isProbe = kind == rpc::bucket::TaskKind::PROBE;
   auto deadline = std::chrono::steady_clock::now() + kBucketProbeTimeout;
   std::string reason;
-  uint64_t task = 0, scannedPages = 0;
+  std::set<std::string> notes;
+  uint64_t task = 0, steps = 0;
   for (;;) {
     BucketReply reply = admin.send(kRootInode, [&](rpc::bucket::Request::Builder request) {
       auto submit = request.initSubmit();
       submit.setKind(kind);
       submit.setBucket(name);
       submit.setTask(task);
+      submit.setForced(options.forces);
       submit.setWaitMilliseconds(kLinkTaskWait.count());
     });
     const int error = reply.error();
     const auto progress = reply.get().getProgress();
     task = reply.get().getTask();
+    printNewTaskNotes(progress, notes);
     if (error == EAGAIN && task == 0) {
       std::this_thread::sleep_for(kLinkTaskWait);
     } else if (error == ENXIO) {
       admin.requireAgent(name);
     } else if (error != EINPROGRESS) {
-      printTaskNotes(progress);
       hideProgress();
       if (error != 0) throw Failure(error, reply.errorText());
       return reply;
     }
     if (const std::string now = reply.get().getMessage().cStr(); !now.empty() && reason.empty())
       warning(kBucketCommand, "waiting: " + (reason = now));
-    // A probe scans the MDTs for files of the bucket, which takes long in a large file system.
-    if (std::exchange(scannedPages, progress.getObjects()) != progress.getObjects())
+    // A probe takes long if it scans a large file system, or if the bucket throttles.
+    if (std::exchange(steps, progress.getObjects()) != progress.getObjects())
       deadline = std::chrono::steady_clock::now() + kBucketProbeTimeout;
     if (isProbe && std::chrono::steady_clock::now() > deadline)
       throw Failure(ETIMEDOUT,
@@ -174,7 +178,7 @@ class LinkPlace {
           ENOTEMPTY,
           path_ +
               " is not empty; choose a new directory, or add --merge to keep its files; each one "
-              "with the name of an object is then a conflict, even if it has the same data");
+              "with the name of an object is then a conflict, unless it has the same data");
   }
 
   // On a mount the directory belongs to the caller.
@@ -216,6 +220,7 @@ void storeLink(BucketAdmin& admin, const LinkedBucket& link) {
     stored.setBucket(link.bucket);
     stored.setDirectory(link.directory.value);
     stored.setSource(link.source);
+    stored.setEndpoint(link.endpoint);
     stored.setVersioned(link.versioned);
     stored.setRefreshedSeconds(link.refreshedSeconds);
     stored.setConflicts(link.conflicts);
@@ -237,10 +242,15 @@ int linkBucket(const std::string& directory, const std::string& name,
   const BucketReply probe = runLinkTask(admin, rpc::bucket::TaskKind::PROBE, name, options);
   LinkedBucket link = earlier != nullptr ? *earlier : LinkedBucket{.bucket = name};
   link.source = probe.get().getProgress().getSource().cStr();
+  link.endpoint = probe.get().getProgress().getEndpoint().cStr();
   link.versioned = probe.get().getProgress().getVersioned();
   if (earlier != nullptr && earlier->source != link.source)
     warning(kBucketCommand,
             fmt::format("'{}' was {}, and is now {}", name, earlier->source, link.source));
+  if (earlier != nullptr && link.endpoint.empty()) link.endpoint = earlier->endpoint;  // old agent
+  if (earlier != nullptr && !earlier->endpoint.empty() && earlier->endpoint != link.endpoint)
+    warning(kBucketCommand, fmt::format("'{}' was at {}, and is now at {}", name, earlier->endpoint,
+                                        link.endpoint));
   if (!link.versioned)
     warning(kBucketCommand,
             link.source +
@@ -252,6 +262,7 @@ int linkBucket(const std::string& directory, const std::string& name,
   try {
     return refreshLink(admin, link, options);
   } catch (const Failure& error) {
+    if (error.code == E2BIG) throw;  // That message says how to go on.
     throw Failure(error.code,
                   error.message + "; the link exists, so run the command again to continue");
   }

@@ -35,6 +35,7 @@ void printBucketRow(const char* label, const std::string& text) {
 void printBucketLink(const LinkedBucket& link, const std::string& directory) {
   printBucketRow("directory", link.isRemoved ? "removed" : directory);
   printBucketRow("source", link.source + (link.versioned ? " (versioned)" : " (no versioning)"));
+  if (!link.endpoint.empty()) printBucketRow("endpoint", link.endpoint);
   printBucketRow("refreshed",
                  link.refreshedSeconds == 0
                      ? "never completely"
@@ -90,6 +91,7 @@ nlohmann::json bucketReportJson(const BucketReport& report) {
   if (const LinkedBucket* link = report.link)
     json["link"] = {{"directory", textOrNull(report.directory)},
                     {"source", link->source},
+                    {"endpoint", textOrNull(link->endpoint)},
                     {"versioned", link->versioned},
                     {"refreshed", bucketTimeJson(link->refreshedSeconds)},
                     {"conflicts", link->conflicts},

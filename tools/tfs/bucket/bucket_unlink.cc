@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "admin/cluster/cluster.h"
 #include "admin/cluster/parallel.h"
@@ -21,8 +22,10 @@ namespace trainfs::tfs {
 namespace {
 
 constexpr int kForgetRoundsMax = 8;
-constexpr size_t kDropThreads = 64;
+constexpr size_t kDropThreads = 64, kDropParentsMax = 1024;
 constexpr uint64_t kOutsideNamesShownMax = 100;
+constexpr const char* kHasNameOutside =
+    "it has a name outside the linked directory; load it, or add --force";
 
 class Unlinker {
  public:
@@ -35,6 +38,7 @@ class Unlinker {
     const BucketTotals before = admin_.scan(name_, rpc::bucket::ScanList::NONE);
     if (!survey.buckets.contains(name_) && before.files == 0) throw unknownBucket(name_);
     if (isLinked && options_.drops) directory_ = admin_.pathOf(link->directory).value_or("");
+    if (isLinked) within_ = link->directory;
     if (before.releasedFiles != 0) {
       admit(before);
       admin_.scan(name_, rpc::bucket::ScanList::RELEASED, [this](auto files) { handle(files); });
@@ -64,10 +68,14 @@ class Unlinker {
   }
 
   // Of a file's names, the first that is not in the linked directory. ENOENT: it has no name.
-  Result<std::optional<std::string>> nameOutside(InodeId inode) {
+  Result<std::optional<std::string>> nameOutside(InodeId inode,
+                                                 std::set<InodeId>* parents = nullptr) {
     const auto names = admin_.volume().names(inode);
     if (names.errnoOrZero() == ESTALE || (names && names->empty())) return Errno(ENOENT);
     if (!names) return names.error();
+    if (parents != nullptr)
+      for (const NameOf& name : *names)
+        if (parents->size() < kDropParentsMax) parents->insert(name.parent);
     const auto outside = std::ranges::find_if(*names, [this](const NameOf& name) {
       return directory_.empty() || !isBelow(name.path, directory_);
     });
@@ -175,17 +183,22 @@ class Unlinker {
   // ENOENT: it has no name, and exists only while a program keeps it open.
   Failure remove(rpc::bucket::File::Reader file) {
     const InodeId inode{file.getInode()};
-    const auto outside = nameOutside(inode);
+    std::set<InodeId> parents;
+    const auto outside = nameOutside(inode, &parents);
     if (!outside) return {outside.errnoOrZero(), std::strerror(outside.errnoOrZero())};
     if (outside->has_value() && !options_.forces)
       return {EBUSY, directory_.empty()
                          ? "the linked directory is no longer known; load the file, or add --force"
-                         : "it has a name outside the linked directory; load it, or add --force"};
+                         : kHasNameOutside};
     const BucketReply reply = admin_.send(inode, [&](rpc::bucket::Request::Builder request) {
       auto remove = request.initRemove();
       remove.setOrigin(file.getOrigin());
       remove.setOnlyReleased(true);
+      remove.setWithin((options_.forces ? kRootInode : within_).value);
+      auto list = remove.initParents(parents.size());
+      for (unsigned i = 0; const InodeId parent : parents) list.set(i++, parent.value);
     });
+    if (reply.error() == EACCES) return {EBUSY, kHasNameOutside};
     if (reply.error() == EXDEV) return removeByPath(inode);
     if (reply.error() == EBUSY) return {EBUSY, "it is open for writing"};
     return {reply.error(), reply.errorText()};
@@ -240,6 +253,7 @@ class Unlinker {
   const std::string name_;
   const BucketOptions& options_;
   std::string directory_;  // with --drop: the linked one, from the root; empty: there is none
+  InodeId within_;
   Failures failures_{kBucketCommand};
   uint64_t found_ = 0, inSnapshots_ = 0;  // in this round
   uint64_t dropped_ = 0;

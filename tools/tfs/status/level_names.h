@@ -22,7 +22,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "write-behind",
                                               "directory totals, and support for large clusters",
                                               "directories that are linked to S3 buckets",
-                                              "lasting detection of restored OST disks"};
+                                              "lasting detection of restored OST disks",
+                                              "protection of the last copy of linked files"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

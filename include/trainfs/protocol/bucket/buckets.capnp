@@ -7,6 +7,8 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("trainfs::rpc::bucket");
 
 const importsMax :UInt32 = 512;
+const fillsMax :UInt32 = 256;
+const sharedRangesMax :UInt32 = 1024;
 const waitMillisecondsMax :UInt32 = 5000;
 const taskLeaseSeconds :UInt32 = 30;
 
@@ -29,6 +31,21 @@ struct File {
   sizeBytes @6 :UInt64;
   usedSeconds @7 :Int64;     # since 1970: its last read or restore
   generation @8 :UInt32;     # of its layout
+  kept @9 :Bool;             # a refresh never replaces or removes it, and restores it if its version is no longer current
+
+  # Only in a scan for `releasable`:
+  open @10 :Bool;             # as far as the MDS knows without a recall
+  storedBytes @11 :UInt64;    # with all copies, on the OSTs of the scan's pool; 0 from an older MDS
+  elsewhere @12 :Bool;        # it has no data on those OSTs
+  freesLater @13 :Bool;       # after a release, its objects stay until the next recovery checkpoint
+}
+
+struct Fit {
+  # The space for the restore of a released file.
+  pool @0 :Text;             # empty: all OSTs
+  neededBytes @1 :UInt64;    # with all copies; 0: unknown
+  totalBytes @2 :UInt64;
+  availableBytes @3 :UInt64;
 }
 
 struct Link {
@@ -39,6 +56,7 @@ struct Link {
   refreshedSeconds @4 :Int64;  # since 1970: the end of the last complete refresh; 0: there was none
   conflicts @5 :UInt64;      # that it found
   skipped @6 :UInt64;        # keys that cannot be paths
+  endpoint @7 :Text;         # the server that has `source`; empty: unknown, as below feature level 15
 }
 
 enum TaskKind {
@@ -63,10 +81,11 @@ struct Task {
   urgency @2 :Urgency;
   bucket @3 :Text;           # empty for the export of a file without an origin: any agent takes it, and finds the link
   file @4 :File;             # as it is when the task is taken
+  forced @5 :Bool;           # see `submit`
 }
 
 struct Progress {
-  objects @0 :UInt64;        # listed, or released by `reclaim`; for `probe`, the pages of origins read
+  objects @0 :UInt64;        # listed, or released by `reclaim`; for `probe`, it grows while the agent works or waits
   bytes @1 :UInt64;          # listed, transferred or released
   created @2 :UInt64;
   replaced @3 :UInt64;
@@ -77,14 +96,19 @@ struct Progress {
   source @8 :Text;           # this and the following: results of `probe`. For `export`, see docs/design/buckets.md
   versioned @9 :Bool;
   exports @10 :Bool;         # the configuration allows exports, and the server honours conditional writes
+  endpoint @11 :Text;
 }
 
 struct Request {
+  isCurrent @41 :Bool;
+  # With `commitRelease`: the agent has just seen that the origin is the current version. From level 15 on, EBUSY without it
+  # if the file is `kept` or sealed.
+
   union {
     # ---- for any user who may read the file ----
 
     state @0 :Void;
-    # Reply: `file`.
+    # Reply: `file`, and for an agent `fit`.
 
     submit :group {
       # Queues a task unless it is queued or running, and waits for its end. EINPROGRESS: it has not ended; ask again with
@@ -95,6 +119,7 @@ struct Request {
       bucket @2 :Text;             # only for the kinds that are not for a file
       task @3 :UInt64;             # 0 at first. The leader starts over if it does not know this one.
       waitMilliseconds @4 :UInt32;
+      forced @42 :Bool;            # a probe accepts other objects, and a refresh may remove over half of the files (else E2BIG)
     }
 
     # ---- for the admin key, or for root on a cluster without keys; otherwise EPERM ----
@@ -117,6 +142,7 @@ struct Request {
       bucket @9 :Text;
       after @10 :UInt64;           # 0 at first, then `next` until that is 0
       lists @11 :ScanList;
+      pool @43 :Text;              # for File.storedBytes; empty: all OSTs
     }
 
     forget :group {
@@ -141,7 +167,9 @@ struct Request {
       # The inode is a regular file. Removes its names. EROFS: it is part of a snapshot. EXDEV: another MDT has its name.
       # EBUSY: it is open for writing or, without `onlyReleased`, is dirty or has several names.
       origin @19 :Origin;          # ESTALE if the file has another one
-      onlyReleased @20 :Bool;      # ESTALE if it is not released
+      onlyReleased @20 :Bool;      # ESTALE if it is not released. Without it, EBUSY if the file is `kept`.
+      within @44 :UInt64;          # with `onlyReleased`: EACCES if it has a name outside this directory. Required from level 15 on.
+      parents @45 :List(UInt64);   # at most 1,024 that the caller found within it. They count only where another MDT has the path.
     }
 
     # ---- the same rights, for agents ----
@@ -167,6 +195,23 @@ struct Request {
       origin @27 :Origin;
     }
 
+    shareFill :group {
+      # Lets readers use parts of an unnamed file, and waits until they want others. Reply: `wanted`. The leader forgets
+      # the parts while no call waits, so the agent repeats the request. ESTALE: the session does not have that file.
+      fill @35 :UInt64;            # 0: there is none yet
+      origin @36 :Origin;
+      ranges @37 :List(UInt64);    # pairs of an offset and a length: synced, ascending, at most `sharedRangesMax`
+      waitMilliseconds @38 :UInt32;
+    }
+
+    beginFills @39 :List(Fill);
+    # From feature level 15 on: `beginFill` for up to `fillsMax` files of this MDT. The agent writes the objects without
+    # opening the files. Reply: `fills`. A file that would have data on the MDT gets ENOTSUP.
+
+    endFills @40 :List(Fill);
+    # Commits those with a generation, and removes all of the unnamed files. Reply: `fills`, with EAGAIN for each file that
+    # is still released.
+
     commitRelease @28 :Origin;
     # Recalls the file and drops its objects. The agent has checked that the S3 object exists. EBUSY: the file is dirty,
     # open for writing or being moved. ESTALE: it has another origin. ENOTSUP: it is exported or sealed, and the origin has
@@ -188,7 +233,43 @@ struct Request {
       attempt @33 :UInt64;
       origin @34 :Origin;
     }
+
+    overwrite :group {
+      # From level 15 on, to each MDT, before an export replaces this version. Reply: `own`. With `pins`, the MDT also keeps a page
+      # of that version's files from being released for a day. Reply: the released ones in `files`, and `next` as for `scan`.
+      origin @46 :Origin;
+      exportId @47 :UInt64;        # from the object's metadata, or 0
+      pins @48 :Bool;
+      pinsSnapshots @49 :Bool;     # also the files of snapshots that never had data
+      except @50 :UInt64;          # the file that is being exported
+      after @51 :UInt64;
+    }
+
+    adopt :group {
+      # From level 15 on, before and after the agent compares a file with an object. `beginExport` can stand for the first.
+      # EBUSY at the beginning: the file has an object, a writer or an export. ECANCELED at the end: as for `checkExport`.
+      origin @52 :Origin;
+      attempt @53 :UInt64;         # random, and not 0
+      begins @54 :Bool;
+      isEqual @55 :Bool;           # the file gets the origin, and is clean
+      mtimeSeconds @56 :Int64;     # of the object. A file with another mtime was not imported, and so is `kept`.
+    }
   }
+
+  sparesOpen @57 :Bool;      # `commitRelease` fails with ETXTBSY if a client has the file open
+}
+
+struct Fill {
+  inode @0 :UInt64;          # the released file
+  origin @1 :Origin;
+  fill @2 :UInt64;           # this and the following: for `endFills`
+  generation @3 :UInt32;     # of the layout under which all data was written and synced; 0: it was not
+}
+
+struct FillOutcome {
+  error @0 :UInt16;
+  fill @1 :UInt64;           # this and the following: from `beginFills`
+  layout @2 :Data;
 }
 
 enum ScanList {
@@ -275,6 +356,8 @@ struct Status {
     failures @5 :UInt64;     # under this leader
     lastFailure @6 :Text;
     lastFailureSeconds @7 :Int64;  # since 1970
+    lastCorruption @8 :Text; # of those failures, the last download that did not match its checksum
+    lastCorruptionSeconds @9 :Int64;
   }
 }
 
@@ -296,4 +379,8 @@ struct Reply {
   exportId @13 :UInt64;      # stays the same until an export is committed. The agent stores it with the object, and so
                              # recognizes an upload whose commit was lost.
   attempt @14 :UInt64;
+  own @17 :Bool;             # a file of this MDT was exported as that version
+  fit @18 :Fit;
+  wanted @15 :List(UInt64);  # offsets that blocked readers wait for, oldest first
+  fills @16 :List(FillOutcome);
 }

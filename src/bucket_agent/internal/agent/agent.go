@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -48,7 +49,10 @@ func (a *Agent) Configure(c config.Config) error {
 		}
 		settings.Buckets[wanted.Name], buckets[wanted] = bucket, bucket
 	}
-	for old := range a.buckets {
+	for old, bucket := range a.buckets {
+		if buckets[old] == nil {
+			bucket.Retire()
+		}
 		if settings.Buckets[old.Name] == nil {
 			metrics.Problem.DeleteLabelValues(old.Name)
 		}
@@ -61,6 +65,7 @@ func (a *Agent) Configure(c config.Config) error {
 // Start returns at once. The agent works until the context ends.
 func (a *Agent) Start(ctx context.Context, cluster protocol.Cluster) {
 	a.cluster, a.runner = cluster, tasks.NewRunner(cluster)
+	a.runner.SetAgentName(a.name)
 	go a.watch(ctx)
 }
 
@@ -85,7 +90,11 @@ func (a *Agent) offers() []protocol.Offer {
 		free := 2*int(bucket.Requests) - a.running[name]
 		room := max(free-a.running[""], 0)
 		urgent := max(free+2*int(store.Reserve(bucket.Requests))-room, 0)
-		offers = append(offers, protocol.Offer{Bucket: name, Room: room, UrgentRoom: urgent, Problem: tasks.Shortened(bucket.Problem())})
+		mismatch, standsBy := a.runner.StoreProblem(bucket)
+		if standsBy {
+			room, urgent = 0, 0
+		}
+		offers = append(offers, protocol.Offer{Bucket: name, Room: room, UrgentRoom: urgent, Problem: tasks.Shortened(cmp.Or(mismatch, bucket.Problem()))})
 	}
 	return offers
 }

@@ -21,6 +21,7 @@ const (
 	takeWait       = time.Second
 	reportInterval = 500 * time.Millisecond
 	reportsMax     = 512 // in one request
+	workerIdleMax  = 5 * time.Second
 	retryDelay     = 500 * time.Millisecond
 )
 
@@ -29,6 +30,7 @@ type queue struct {
 	*Agent
 	mdt  uint16
 	wake chan struct{} // A task has ended.
+	idle chan func()   // Workers without a task receive from it.
 
 	mutex  sync.Mutex
 	active map[uint64]*activeTask
@@ -41,7 +43,7 @@ type activeTask struct {
 }
 
 func (a *Agent) serve(ctx context.Context, mdt uint16) {
-	q := &queue{Agent: a, mdt: mdt, wake: make(chan struct{}, 1), active: map[uint64]*activeTask{}}
+	q := &queue{Agent: a, mdt: mdt, wake: make(chan struct{}, 1), idle: make(chan func()), active: map[uint64]*activeTask{}}
 	go q.reportAll(ctx)
 	var trouble trouble
 	for wait := time.Duration(0); ctx.Err() == nil; {
@@ -96,13 +98,30 @@ func (q *queue) start(parent context.Context, taken protocol.Task) {
 	rank := limit.Rank{Urgent: taken.Urgency == protocol.Reader || !taken.Kind.IsForFile(), Sequence: q.sequence.Add(1)}
 	task := &activeTask{tasks.Task{Task: taken, Settings: q.settings.Load(), Rank: rank}, cancel}
 	q.active[taken.ID] = task
-	go func() {
+	run := func() {
 		defer cancel()
 		start := time.Now()
 		err := q.runner.Run(ctx, &task.Task)
 		q.dismiss(taken.Bucket) // before the report, which makes the MDS ask for a new offer
 		q.finish(task, err, ctx.Err() != nil, time.Since(start))
-	}()
+	}
+	select {
+	case q.idle <- run:
+	default:
+		go q.work(run)
+	}
+}
+
+// work goes on with further tasks, because a new goroutine would have to grow its stack for the SDK again.
+func (q *queue) work(run func()) {
+	for {
+		run()
+		select {
+		case run = <-q.idle:
+		case <-time.After(workerIdleMax):
+			return
+		}
+	}
 }
 
 func (q *queue) finish(task *activeTask, err error, isCancelled bool, duration time.Duration) {

@@ -61,6 +61,7 @@ func (a *Agent) watch(ctx context.Context) {
 			}
 		}
 		settings := a.settings.Load()
+		a.runner.WatchStores(ctx, settings, status)
 		space, err := a.runner.Measure()
 		isShort := err == nil && space.BytesAbove(settings.HighWatermark) > 0
 		for name, bucket := range settings.Buckets {

@@ -42,6 +42,8 @@ type Bucket struct {
 	InstanceMetadata         bool
 	RequesterPays            bool
 	Export                   bool
+	VerifyBeforeRead         bool
+	OpaqueETags              bool
 	SSE, SSEKMSKeyID         string
 	RefreshEvery             time.Duration // 0: never
 	Timeout                  time.Duration
@@ -71,23 +73,25 @@ func (c *Config) settings(directory string) settings {
 
 func (b *Bucket) settings(directory string) settings {
 	return settings{
-		"url":               func(text string) (err error) { b.S3Bucket, b.Prefix, err = parseURL(text); return err },
-		"endpoint":          into(&b.Endpoint, parseEndpoint),
-		"region":            into(&b.Region, parseName),
-		"ca-file":           into(&b.CAFile, pathBelow(directory)),
-		"path-style":        into(&b.PathStyle, parseBoolean),
-		"credentials-file":  into(&b.CredentialsFile, pathBelow(directory)),
-		"profile":           into(&b.Profile, func(text string) (string, error) { return text, nil }),
-		"requester-pays":    into(&b.RequesterPays, parseBoolean),
-		"sse":               into(&b.SSE, parseSSE),
-		"sse-kms-key-id":    into(&b.SSEKMSKeyID, parseKMSKey),
-		"anonymous":         into(&b.Anonymous, parseBoolean),
-		"instance-metadata": into(&b.InstanceMetadata, parseBoolean),
-		"export":            into(&b.Export, parseBoolean),
-		"refresh-every":     into(&b.RefreshEvery, parseInterval),
-		"timeout":           into(&b.Timeout, within(parseDuration, time.Second, time.Hour, "1s to 1h")),
-		"requests":          into(&b.Requests, within(parseInteger, 1, 1024, "1 to 1024")),
-		"memory":            into(&b.MemoryBytes, within(parseSize, 16<<20, 1<<40, "16M to 1T")),
+		"url":                func(text string) (err error) { b.S3Bucket, b.Prefix, err = parseURL(text); return err },
+		"endpoint":           into(&b.Endpoint, parseEndpoint),
+		"region":             into(&b.Region, parseName),
+		"ca-file":            into(&b.CAFile, pathBelow(directory)),
+		"path-style":         into(&b.PathStyle, parseBoolean),
+		"credentials-file":   into(&b.CredentialsFile, pathBelow(directory)),
+		"profile":            into(&b.Profile, func(text string) (string, error) { return text, nil }),
+		"requester-pays":     into(&b.RequesterPays, parseBoolean),
+		"sse":                into(&b.SSE, parseSSE),
+		"sse-kms-key-id":     into(&b.SSEKMSKeyID, parseKMSKey),
+		"anonymous":          into(&b.Anonymous, parseBoolean),
+		"instance-metadata":  into(&b.InstanceMetadata, parseBoolean),
+		"export":             into(&b.Export, parseBoolean),
+		"verify-before-read": into(&b.VerifyBeforeRead, parseBoolean),
+		"opaque-etags":       into(&b.OpaqueETags, parseBoolean),
+		"refresh-every":      into(&b.RefreshEvery, parseInterval),
+		"timeout":            into(&b.Timeout, within(parseDuration, time.Second, time.Hour, "1s to 1h")),
+		"requests":           into(&b.Requests, within(parseInteger, 1, 1024, "1 to 1024")),
+		"memory":             into(&b.MemoryBytes, within(parseSize, 16<<20, 1<<40, "16M to 1T")),
 	}
 }
 
@@ -138,7 +142,7 @@ func withAdvice(syntaxError string) string {
 		return "unexpected character, such as a no-break space; type the line again"
 	case has("already"):
 		return syntaxError + "; remove one of the two"
-	case has("UTF-8") || has("carriage return"):
+	case has("UTF-8") || has("carriage return") || has("U+000D"):
 		return syntaxError + "; save the file as UTF-8 with Unix line ends"
 	}
 	return syntaxError + " (in TOML, true and false are in lower case, and all other values but numbers need straight quotes)"

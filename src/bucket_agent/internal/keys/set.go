@@ -6,12 +6,13 @@ import (
 )
 
 // Set remembers the keys of a listing in bounded memory, with 8 bytes for each. When it is full, it
-// keeps only a random half of the key space. Call Add, then Seal, then Lacks.
+// keeps only a random half of the key space. Call Add, then Seal, then the others.
 type Set struct {
 	seed     maphash.Seed
 	capacity int
 	mask     uint64 // The set covers the hashes that have none of these bits.
 	hashes   []uint64
+	claimed  []uint64 // one bit for each hash
 }
 
 func NewSet(capacity int) *Set { return &Set{seed: maphash.MakeSeed(), capacity: capacity} }
@@ -28,7 +29,26 @@ func (s *Set) Add(key string) {
 	}
 }
 
-func (s *Set) Seal() { slices.Sort(s.hashes) }
+func (s *Set) Seal() {
+	slices.Sort(s.hashes)
+	s.claimed = make([]uint64, len(s.hashes)/64+1)
+}
+
+// Has is true for a key that was added, if the set covers it.
+func (s *Set) Has(key string) bool {
+	_, found := slices.BinarySearch(s.hashes, maphash.String(s.seed, key))
+	return found
+}
+
+// Claim is like Has, but true only once for each key. Only one goroutine may call it.
+func (s *Set) Claim(key string) bool {
+	i, found := slices.BinarySearch(s.hashes, maphash.String(s.seed, key))
+	if !found || s.claimed[i/64]&(1<<(i%64)) != 0 {
+		return false
+	}
+	s.claimed[i/64] |= 1 << (i % 64)
+	return true
+}
 
 // Lacks is true only for a key that was certainly not added.
 func (s *Set) Lacks(key string) bool {

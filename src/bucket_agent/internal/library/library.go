@@ -12,6 +12,7 @@ import "C"
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -24,8 +25,9 @@ import (
 )
 
 const (
-	syslogWarning = 4
-	pathBytesMax  = 4096
+	syslogWarning  = 4
+	pathBytesMax   = 4096
+	entriesPerRead = 1024
 )
 
 type Volume struct {
@@ -92,9 +94,32 @@ func (v *Volume) Call(inode uint64, request protocol.Request) (reply protocol.Re
 	return reply, check(result)
 }
 
+func (v *Volume) Restore(objects []protocol.Downloaded) []error {
+	var pinner runtime.Pinner
+	defer pinner.Unpin()
+	pinned := func(s string) *C.char {
+		pointer := text(s)
+		pinner.Pin(pointer)
+		return pointer
+	}
+	list := make([]C.struct_trainfs_agent_object, len(objects))
+	for i, each := range objects {
+		data := unsafe.Pointer(unsafe.SliceData(each.Data))
+		pinner.Pin(data)
+		list[i] = C.struct_trainfs_agent_object{inode: C.uint64_t(each.Inode), bucket: pinned(each.Origin.Bucket), key: pinned(each.Origin.Key),
+			version: pinned(each.Origin.Version), etag: pinned(each.Origin.ETag), data: data, size: C.size_t(len(each.Data))}
+	}
+	err := check(C.trainfs_agent_restore(v.handle, unsafe.SliceData(list), C.size_t(len(list))))
+	outcomes := make([]error, len(list))
+	for i := range list {
+		outcomes[i] = cmp.Or(err, check(-list[i].error))
+	}
+	return outcomes
+}
+
 func converted(stat *C.struct_trainfs_stat, result C.int) (protocol.Stat, error) {
 	return protocol.Stat{Inode: uint64(stat.inode), Mode: uint32(stat.mode), UID: uint32(stat.uid),
-		GID: uint32(stat.gid), Copies: uint32(stat.copies)}, check(result)
+		GID: uint32(stat.gid), Links: uint32(stat.links), Copies: uint32(stat.copies)}, check(result)
 }
 
 func (v *Volume) Stat(inode uint64) (protocol.Stat, error) {
@@ -112,6 +137,30 @@ func (v *Volume) Mkdir(directory uint64, name string, like protocol.Stat) (uint6
 	err := check(C.trainfs_agent_mkdir(v.handle, C.uint64_t(directory), text(name), C.uint32_t(like.UID),
 		C.uint32_t(like.GID), C.uint32_t(like.Mode&0o7777), &inode))
 	return uint64(inode), err
+}
+
+func (v *Volume) Rmdir(directory uint64, name string, inode uint64) error {
+	return check(C.trainfs_agent_rmdir(v.handle, C.uint64_t(directory), text(name), C.uint64_t(inode)))
+}
+
+func (v *Volume) ReadDir(directory uint64, cookie *uint64) ([]protocol.DirEntry, error) {
+	buffer := make([]C.struct_trainfs_dirent, entriesPerRead)
+	count := C.trainfs_agent_readdir(v.handle, C.uint64_t(directory), (*C.uint64_t)(cookie), &buffer[0], entriesPerRead)
+	entries := make([]protocol.DirEntry, max(count, 0))
+	for i := range entries {
+		entries[i] = protocol.DirEntry{Name: C.GoString(&buffer[i].name[0]), IsDirectory: buffer[i].stat.mode == syscall.S_IFDIR}
+	}
+	return entries, check(count)
+}
+
+func (v *Volume) Folder(directory uint64) (string, error) {
+	buffer := make([]byte, pathBytesMax)
+	length := C.trainfs_agent_get_folder(v.handle, C.uint64_t(directory), (*C.char)(unsafe.Pointer(&buffer[0])), pathBytesMax)
+	return string(buffer[:max(length, 0)]), check(length)
+}
+
+func (v *Volume) SetFolder(directory uint64, key string) error {
+	return check(C.trainfs_agent_set_folder(v.handle, C.uint64_t(directory), text(key)))
 }
 
 func (v *Volume) Path(inode, top uint64) (string, error) {

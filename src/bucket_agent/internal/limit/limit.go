@@ -13,6 +13,7 @@ import (
 type Rank struct {
 	Urgent   bool
 	Sequence uint64
+	Hurry    <-chan struct{} // Closing it moves the waiter before all tasks. It can be nil.
 }
 
 func (r Rank) before(other Rank) bool {
@@ -43,16 +44,27 @@ func New(capacity, reserve int64) *Limit { return &Limit{capacity: capacity, res
 func (l *Limit) Acquire(ctx context.Context, rank Rank, amount int64) (release func(), err error) {
 	w := &waiter{rank, min(amount, l.capacity), make(chan struct{})}
 	l.mutex.Lock()
-	place := sort.Search(len(l.waiters), func(i int) bool { return rank.before(l.waiters[i].rank) })
-	l.waiters = slices.Insert(l.waiters, place, w)
-	l.grant()
+	l.enqueue(w)
 	l.mutex.Unlock()
-	select {
-	case <-w.granted:
-		return sync.OnceFunc(func() { l.leave(w) }), nil
-	case <-ctx.Done():
-		l.leave(w)
-		return nil, context.Cause(ctx)
+	for hurry := rank.Hurry; ; hurry = nil {
+		select {
+		case <-w.granted:
+			return sync.OnceFunc(func() { l.leave(w) }), nil
+		case <-hurry:
+			l.promote(w)
+		case <-ctx.Done():
+			l.leave(w)
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+func (l *Limit) promote(w *waiter) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if i := slices.Index(l.waiters, w); i >= 0 {
+		l.waiters, w.rank = slices.Delete(l.waiters, i, i+1), Rank{Urgent: true}
+		l.enqueue(w)
 	}
 }
 
@@ -65,6 +77,12 @@ func (l *Limit) leave(w *waiter) {
 	default:
 		l.waiters = slices.DeleteFunc(l.waiters, func(other *waiter) bool { return other == w })
 	}
+	l.grant()
+}
+
+func (l *Limit) enqueue(w *waiter) {
+	place := sort.Search(len(l.waiters), func(i int) bool { return w.rank.before(l.waiters[i].rank) })
+	l.waiters = slices.Insert(l.waiters, place, w)
 	l.grant()
 }
 

@@ -13,6 +13,13 @@ import (
 
 const prefix = "trainfs_bucket_agent_"
 
+// The results of Downloads.
+const (
+	Verified     = "verified"
+	Unverifiable = "unverifiable"
+	Corrupt      = "corrupt"
+)
+
 var (
 	connected = gauge("connected", "1 if the last request for tasks to MDT0000 succeeded.").WithLabelValues()
 	Problem   = gauge("problem", "1 if the bucket was unreachable, throttled or refused the last request.", "bucket")
@@ -22,6 +29,7 @@ var (
 	Requests   = counter("requests_total", "Requests to the bucket.", "bucket", "kind")
 	Failures   = counter("request_failures_total", "Requests that failed after the SDK's retries.", "bucket", "reason")
 	Downloaded = counter("downloaded_bytes_total", "Bytes that were read from objects.", "bucket")
+	Downloads  = counter("downloads_total", "Complete downloads, by the result of the checksum verification.", "bucket", "result")
 	Uploaded   = counter("uploaded_bytes_total", "Bytes that exports have sent.", "bucket")
 	Released   = counter("released_bytes_total", "The sizes of the files that were released.", "bucket")
 	Tasks      = counter("tasks_total", "Tasks that have ended.", "bucket", "kind", "outcome")

@@ -5,6 +5,7 @@ package protocol
 const (
 	ImportsMax          = 512
 	WaitMillisecondsMax = 5000
+	SharedRangesMax     = 1024
 	NotesMax            = 100
 	NoteBytesMax        = 2048
 )
@@ -18,6 +19,7 @@ type Origin struct {
 }
 
 type File struct {
+	Kept        bool
 	Inode       uint64
 	Origin      Origin
 	Released    bool
@@ -26,12 +28,25 @@ type File struct {
 	Sealed      bool
 	SizeBytes   int64
 	UsedSeconds int64
+
+	Open, Elsewhere, FreesLater bool
+	StoredBytes                 int64
 }
+
+type Fit struct {
+	Space
+	Pool        string
+	NeededBytes int64
+}
+
+// IsKept says whether the file must not depend on a version that is no longer current. An older MDS reports only Exported.
+func (f File) IsKept() bool { return f.Kept || f.Exported }
 
 type Link struct {
 	Bucket           string `json:"bucket"`
 	Directory        uint64 `json:"directory"`
 	Source           string `json:"source"`
+	Endpoint         string `json:"endpoint"`
 	Versioned        bool   `json:"versioned"`
 	RefreshedSeconds int64  `json:"refreshedSeconds"`
 	Conflicts        int64  `json:"conflicts"`
@@ -63,6 +78,7 @@ type Task struct {
 	ID      uint64
 	Kind    TaskKind
 	Urgency Urgency
+	Forced  bool
 	Bucket  string
 	File    File
 }
@@ -77,6 +93,7 @@ type Progress struct {
 	Skipped   int64    `json:"skipped,omitempty"`
 	Notes     []string `json:"notes,omitempty"`
 	Source    string   `json:"source,omitempty"`
+	Endpoint  string   `json:"endpoint,omitempty"`
 	Versioned bool     `json:"versioned,omitempty"`
 	Exports   bool     `json:"exports,omitempty"`
 }
@@ -94,10 +111,17 @@ type Request struct {
 	Report        []Report      `json:"report,omitempty"`
 	BeginFill     *Origin       `json:"beginFill,omitempty"`
 	CommitFill    *CommitFill   `json:"commitFill,omitempty"`
+	ShareFill     *ShareFill    `json:"shareFill,omitempty"`
 	CommitRelease *Origin       `json:"commitRelease,omitempty"`
 	BeginExport   *BeginExport  `json:"beginExport,omitempty"`
 	CheckExport   *uint64       `json:"checkExport,omitempty"`
 	CommitExport  *CommitExport `json:"commitExport,omitempty"`
+	Overwrite     *Overwrite    `json:"overwrite,omitempty"`
+	Adopt         *Adopt        `json:"adopt,omitempty"`
+
+	IsCurrent bool `json:"isCurrent,omitempty"` // beside CommitRelease
+
+	SparesOpen bool `json:"sparesOpen,omitempty"` // beside CommitRelease
 }
 
 type Submit struct {
@@ -111,6 +135,7 @@ type Scan struct {
 	Bucket string `json:"bucket"`
 	After  uint64 `json:"after"`
 	Lists  string `json:"lists"`
+	Pool   string `json:"pool,omitempty"`
 }
 
 type ImportFiles struct {
@@ -166,6 +191,13 @@ type CommitFill struct {
 	Origin Origin `json:"origin"`
 }
 
+type ShareFill struct {
+	Fill             uint64  `json:"fill"`
+	Origin           Origin  `json:"origin"`
+	Ranges           []int64 `json:"ranges,omitempty"`
+	WaitMilliseconds int     `json:"waitMilliseconds"`
+}
+
 type BeginExport struct {
 	Bucket string `json:"bucket"`
 	Key    string `json:"key"`
@@ -177,6 +209,23 @@ type CommitExport struct {
 	Origin   Origin `json:"origin"`
 }
 
+type Overwrite struct {
+	Origin        Origin `json:"origin"`
+	ExportID      uint64 `json:"exportId"`
+	Pins          bool   `json:"pins"`
+	PinsSnapshots bool   `json:"pinsSnapshots"`
+	Except        uint64 `json:"except"`
+	After         uint64 `json:"after"`
+}
+
+type Adopt struct {
+	Origin       Origin `json:"origin"`
+	Attempt      uint64 `json:"attempt"`
+	Begins       bool   `json:"begins"`
+	IsEqual      bool   `json:"isEqual"`
+	MtimeSeconds int64  `json:"mtimeSeconds"`
+}
+
 type Status struct {
 	MDTs   []uint16
 	Agents []struct {
@@ -186,6 +235,8 @@ type Status struct {
 }
 
 type Reply struct {
+	Own      bool
+	Fit      Fit
 	Message  string
 	File     File
 	Task     uint64
@@ -197,6 +248,7 @@ type Reply struct {
 	Outcomes []ImportOutcome
 	Tasks    []Task
 	Unknown  []uint64
+	Wanted   []int64
 	Fill     uint64
 	ExportID uint64
 	Attempt  uint64

@@ -8,12 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
 	"net"
 	"net/http"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -38,6 +38,12 @@ type Bucket struct {
 	client           *s3.Client
 	requests, memory *limit.Limit
 	puts, multiparts conditionCheck
+	retired          chan struct{}
+
+	readChecksums, putChecksums, partChecksums extension
+
+	heldBytes      atomic.Int64 // of the pieces that wait for a hasher
+	largeDownloads atomic.Int64
 
 	mutex   sync.Mutex
 	problem string
@@ -58,9 +64,12 @@ func Reserve(capacity int64) int64 { return (capacity + 3) / 4 }
 
 // Open checks the local files of the configuration, and sends no request.
 func Open(settings config.Bucket) (*Bucket, error) {
-	b := &Bucket{Bucket: settings,
+	b := &Bucket{Bucket: settings, retired: make(chan struct{}),
 		requests: limit.New(settings.Requests, Reserve(settings.Requests)),
 		memory:   limit.New(settings.MemoryBytes, Reserve(settings.MemoryBytes))}
+	b.readChecksums.warning = "the store refuses requests for checksums, so only ETags can verify downloads"
+	b.putChecksums.warning = "the store refuses CRC32C, so uploads have only an MD5"
+	b.partChecksums.warning = "the store refuses CRC32C, so multipart uploads have only MD5s"
 	options, err := credentialOptions(settings)
 	if err != nil {
 		return nil, err
@@ -89,14 +98,20 @@ func Open(settings config.Bucket) (*Bucket, error) {
 		if settings.RequesterPays {
 			o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("X-Amz-Request-Payer", "requester"))
 		}
-		// Uploads have Content-MD5, which more servers know than the SDK's newer checksums.
+		// This package handles checksums itself. The SDK would send them in trailers, which many servers do not know.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxBackoff, r.RateLimiter = time.Second, ratelimit.None })
 	})
 	metrics.Problem.WithLabelValues(b.Name).Set(0)
+	for _, result := range []string{metrics.Verified, metrics.Unverifiable, metrics.Corrupt} {
+		metrics.Downloads.WithLabelValues(b.Name, result) // An alert on an increase needs the zero.
+	}
 	return b, nil
 }
+
+// Retire is called once, when a reload has replaced these settings. Running tasks go on, but no longer wait for an unavailable bucket.
+func (b *Bucket) Retire() { close(b.retired) }
 
 func httpClient(settings config.Bucket) *awshttp.BuildableClient {
 	return awshttp.NewBuildableClient().
@@ -198,26 +213,6 @@ func call[T any](ctx context.Context, b *Bucket, rank limit.Rank, kind, key stri
 	}
 	output, err := send(r)
 	return output, r.end(err)
-}
-
-// One pool for each power of two up to 16 MiB.
-var pools [25]sync.Pool
-
-// buffer waits until the bucket's memory limit allows it.
-func (b *Bucket) buffer(ctx context.Context, rank limit.Rank, size int64) (data []byte, free func(), err error) {
-	release, err := b.memory.Acquire(ctx, rank, size)
-	if err != nil {
-		return nil, nil, err
-	}
-	class := bits.Len64(uint64(max(size, 1) - 1))
-	if class >= len(pools) {
-		return make([]byte, size), release, nil
-	}
-	pooled, found := pools[class].Get().(*[]byte)
-	if !found {
-		pooled = new(make([]byte, 1<<class))
-	}
-	return (*pooled)[:size], func() { pools[class].Put(pooled); release() }, nil
 }
 
 func (b *Bucket) fullKey(key string) *string { return aws.String(b.Prefix + key) }

@@ -3,7 +3,6 @@ package store
 // These tests imitate stores and policies that differ from a plain bucket at Amazon.
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"os"
@@ -62,13 +61,13 @@ func TestTranscodedObjectHasItsStoredBytes(t *testing.T) {
 			w.Header().Set("ETag", etag)
 			fmt.Fprint(w, data)
 		})
-		var got bytes.Buffer
+		var got memorySink
 		object, err := bucket.Head(t.Context(), limit.Rank{}, "k", "")
 		if err == nil {
-			err = bucket.Download(t.Context(), limit.Rank{}, object, func(chunk []byte, _ int64) error { got.Write(chunk); return nil })
+			err = bucket.Download(t.Context(), limit.Rank{}, object, &got)
 		}
-		if err != nil || got.String() != "stored" {
-			t.Errorf("%s: got %q, %v", storedWith, got.String(), err)
+		if err != nil || string(got.data) != "stored" {
+			t.Errorf("%s: got %q, %v", storedWith, string(got.data), err)
 		}
 	}
 }
@@ -133,7 +132,7 @@ func TestMissingRightIsNamed(t *testing.T) {
 			}
 			fmt.Fprint(w, "x")
 		})
-		if got := bucket.MissingRight(t.Context(), limit.Rank{}, "k", Versioning{HasIDs: true}); got != right {
+		if got, err := bucket.MissingRight(t.Context(), limit.Rank{}, "k", Versioning{HasIDs: true}); got != right || err != nil {
 			t.Errorf("got %q instead of %q", got, right)
 		}
 	}

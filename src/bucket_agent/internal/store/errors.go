@@ -24,22 +24,28 @@ const (
 	Changed       Reason = "changed" // a condition has failed
 	Archived      Reason = "archived"
 	Unsupported   Reason = "unsupported"
+	Corrupt       Reason = "corrupt" // A download does not match its checksum.
 	Other         Reason = "other"
 )
 
 var errnos = map[Reason]syscall.Errno{Unavailable: syscall.EHOSTUNREACH, Denied: syscall.EACCES, Misconfigured: syscall.EINVAL,
-	Missing: syscall.ENOENT, Changed: syscall.EIO, Archived: syscall.EIO, Unsupported: syscall.EIO, Other: syscall.EIO}
+	Missing: syscall.ENOENT, Changed: syscall.EIO, Archived: syscall.EIO, Unsupported: syscall.EIO, Corrupt: syscall.EBADMSG, Other: syscall.EIO}
+
+// ErrCorrupt lets errors.Is find an Error with the reason Corrupt.
+var ErrCorrupt = errors.New("checksum mismatch")
 
 // Error is a failure of the bucket. Its message names the bucket and the key. It does not wrap its
 // errno, so that errors.Is finds only those of the file system.
 type Error struct {
 	Reason      Reason
 	Message     string
-	isTemporary bool // The server throttles, or a token has expired.
+	isTemporary bool            // The server throttles, or a token has expired.
+	retired     <-chan struct{} // See Bucket.Retire.
 }
 
 func (e *Error) Error() string        { return e.Message }
 func (e *Error) Errno() syscall.Errno { return errnos[e.Reason] }
+func (e *Error) Is(target error) bool { return target == ErrCorrupt && e.Reason == Corrupt }
 
 func Is(err error, reason Reason) bool {
 	failure, found := errors.AsType[*Error](err)
@@ -47,7 +53,7 @@ func Is(err error, reason Reason) bool {
 }
 
 func (b *Bucket) failure(reason Reason, key, format string, args ...any) *Error {
-	return &Error{Reason: reason, Message: b.Describe(key) + ": " + fmt.Sprintf(format, args...)}
+	return &Error{Reason: reason, Message: b.Describe(key) + ": " + fmt.Sprintf(format, args...), retired: b.retired}
 }
 
 func (b *Bucket) temporary(key, format string, args ...any) *Error {

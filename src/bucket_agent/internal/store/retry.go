@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// How long one step waits out throttling or an expired token. A task keeps its settings after a reload,
-// and another agent may do better, so the wait has to end.
+// How long one step waits out throttling or an expired token. Another agent may do better, so the wait has to end.
 const patience = 5 * time.Minute
 
 // Pause returns false if the context ends first.
@@ -38,7 +37,16 @@ func (r *retries) wait(ctx context.Context, err error, attempts int) bool {
 	if !failure.isTemporary {
 		r.counted++
 	}
-	return r.counted < attempts && time.Since(r.since) < patience && Pause(ctx, min(100*time.Millisecond<<min(r.all, 6), 5*time.Second))
+	if r.counted >= attempts || time.Since(r.since) >= patience {
+		return false
+	}
+	select {
+	case <-time.After(min(100*time.Millisecond<<min(r.all, 6), 5*time.Second)):
+		return true
+	case <-failure.retired:
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // Persist repeats a step of a long task while the bucket is unavailable.

@@ -3,7 +3,6 @@ package store
 // These tests cover responses that the cluster tests cannot get from their S3 server.
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -39,11 +38,10 @@ func TestDownloadChecksTheResponse(t *testing.T) {
 			w.Header().Set("X-Amz-Version-Id", c.version)
 			fmt.Fprint(w, c.body)
 		})
-		var got bytes.Buffer
-		err := bucket.Download(t.Context(), limit.Rank{}, Object{Key: "k", Version: "v", ETag: "e", SizeBytes: int64(len(data))},
-			func(chunk []byte, _ int64) error { got.Write(chunk); return nil })
-		if c.wanted == "" && (err != nil || got.String() != data) || c.wanted != "" && (!Is(err, c.wanted) || got.Len() > 0) {
-			t.Errorf("%+v: got %q, %v", c, got.String(), err)
+		var got memorySink
+		err := bucket.Download(t.Context(), limit.Rank{}, Object{Key: "k", Version: "v", ETag: "e", SizeBytes: int64(len(data))}, &got)
+		if c.wanted == "" && (err != nil || string(got.data) != data) || c.wanted != "" && (!Is(err, c.wanted) || len(got.data) > 0) {
+			t.Errorf("%+v: got %q, %v", c, string(got.data), err)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"context"
-	"crypto/md5"
 	"encoding/base64"
 	"io"
 	"time"
@@ -37,6 +36,7 @@ type Upload struct {
 	Confirm     func() error // runs after all data was read, and before the object becomes visible
 	Sent        func(int64)  // counts bytes
 	omitsQuotes bool         // around the ETag in If-Match
+	sendsCRC    bool
 }
 
 func (u Upload) conditions() (ifMatch, ifNoneMatch *string) {
@@ -84,20 +84,32 @@ func (b body) Read(buffer []byte) (int, error) {
 }
 func (b body) Seek(offset int64, whence int) (int64, error) { return b.data.Seek(offset, whence) }
 
-// withData calls `send` with a part of the data and its checksum. The buffer comes from no pool,
+// Every store checks the MD5. Some also store the CRC, which is cheaper to verify and does not depend on the encryption.
+type uploadChecksums struct{ md5, crc32c *string }
+
+func (a *algorithm) encoded(data []byte) *string {
+	state := a.newHash()
+	state.Write(data)
+	return aws.String(base64.StdEncoding.EncodeToString(state.Sum(nil)))
+}
+
+// withData calls `send` with a part of the data and its checksums. The buffer comes from no pool,
 // because the transport may still read it after a failed request.
-func (b *Bucket) withData(ctx context.Context, rank limit.Rank, upload Upload, offset, size int64, send func([]byte, *string) error) error {
+func (b *Bucket) withData(ctx context.Context, rank limit.Rank, upload Upload, offset, size int64, send func([]byte, uploadChecksums) error) error {
 	release, err := b.memory.Acquire(ctx, rank, size)
 	if err != nil {
 		return err
 	}
 	defer release()
 	data := make([]byte, size)
-	if count, err := upload.Data.ReadAt(data, offset); count < len(data) {
+	if err := readFull(upload.Data, data, offset); err != nil {
 		return err
 	}
-	checksum := md5.Sum(data)
-	if err := send(data, aws.String(base64.StdEncoding.EncodeToString(checksum[:]))); err != nil {
+	checksums := uploadChecksums{md5: etagMD5.encoded(data)}
+	if upload.sendsCRC {
+		checksums.crc32c = crc32c.encoded(data)
+	}
+	if err := send(data, checksums); err != nil {
 		return err
 	}
 	if upload.Sent != nil {
@@ -122,14 +134,22 @@ func (b *Bucket) uploaded(upload Upload, version, etag *string) (Object, error) 
 }
 
 func (b *Bucket) put(ctx context.Context, rank limit.Rank, upload Upload) (Object, error) {
+	return withExtension(&b.putChecksums, true, func(sendsCRC bool) (Object, error) {
+		upload.sendsCRC = sendsCRC
+		return b.tryPut(ctx, rank, upload)
+	})
+}
+
+func (b *Bucket) tryPut(ctx context.Context, rank limit.Rank, upload Upload) (Object, error) {
 	var output *s3.PutObjectOutput
-	err := b.withData(ctx, rank, upload, 0, upload.SizeBytes, func(data []byte, checksum *string) (err error) {
+	err := b.withData(ctx, rank, upload, 0, upload.SizeBytes, func(data []byte, checksums uploadChecksums) (err error) {
 		if err := upload.confirm(); err != nil {
 			return err
 		}
 		output, err = call(ctx, b, rank, "put", upload.Key, func(r *request) (*s3.PutObjectOutput, error) {
 			input := &s3.PutObjectInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata,
-				Body: body{bytes.NewReader(data), r}, ContentLength: &upload.SizeBytes, ContentMD5: checksum,
+				Body: body{bytes.NewReader(data), r}, ContentLength: &upload.SizeBytes,
+				ContentMD5: checksums.md5, ChecksumCRC32C: checksums.crc32c,
 				ServerSideEncryption: types.ServerSideEncryption(b.SSE), SSEKMSKeyId: optional(b.SSEKMSKeyID)}
 			input.IfMatch, input.IfNoneMatch = upload.conditions()
 			return b.client.PutObject(r.ctx, input)
@@ -142,10 +162,21 @@ func (b *Bucket) put(ctx context.Context, rank limit.Rank, upload Upload) (Objec
 	return b.uploaded(upload, output.VersionId, output.ETag)
 }
 
-func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (_ Object, err error) {
+func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (Object, error) {
+	return withExtension(&b.partChecksums, true, func(sendsCRC bool) (Object, error) {
+		upload.sendsCRC = sendsCRC
+		return b.tryPutParts(ctx, rank, upload)
+	})
+}
+
+func (b *Bucket) tryPutParts(ctx context.Context, rank limit.Rank, upload Upload) (_ Object, err error) {
+	var algorithm types.ChecksumAlgorithm
+	if upload.sendsCRC {
+		algorithm = types.ChecksumAlgorithmCrc32c
+	}
 	created, err := call(ctx, b, rank, "other", upload.Key, func(r *request) (*s3.CreateMultipartUploadOutput, error) {
 		return b.client.CreateMultipartUpload(r.ctx,
-			&s3.CreateMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata,
+			&s3.CreateMultipartUploadInput{Bucket: &b.S3Bucket, Key: b.fullKey(upload.Key), Metadata: upload.Metadata, ChecksumAlgorithm: algorithm,
 				ServerSideEncryption: types.ServerSideEncryption(b.SSE), SSEKMSKeyId: optional(b.SSEKMSKeyID)})
 	})
 	if err != nil {
@@ -157,12 +188,13 @@ func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (
 		}
 	}()
 	size := partBytes(upload.SizeBytes)
-	parts := make([]types.CompletedPart, (upload.SizeBytes+size-1)/size)
+	parts := make([]types.CompletedPart, countOf(upload.SizeBytes, size))
 	err = inParallel(ctx, int64(len(parts)), partWorkers, func(ctx context.Context, i int64) error {
 		parts[i].PartNumber = aws.Int32(int32(i + 1))
-		return b.withData(ctx, rank, upload, i*size, min(size, upload.SizeBytes-i*size), func(data []byte, checksum *string) (err error) {
+		return b.withData(ctx, rank, upload, i*size, min(size, upload.SizeBytes-i*size), func(data []byte, checksums uploadChecksums) (err error) {
+			parts[i].ChecksumCRC32C = checksums.crc32c
 			parts[i].ETag, err = Persist(ctx, partAttempts, func() (*string, error) {
-				return b.putPart(ctx, rank, upload.Key, created.UploadId, parts[i].PartNumber, data, checksum)
+				return b.putPart(ctx, rank, upload.Key, created.UploadId, parts[i].PartNumber, data, checksums)
 			})
 			return err
 		})
@@ -188,10 +220,11 @@ func (b *Bucket) putParts(ctx context.Context, rank limit.Rank, upload Upload) (
 	return b.uploaded(upload, output.VersionId, output.ETag)
 }
 
-func (b *Bucket) putPart(ctx context.Context, rank limit.Rank, key string, id *string, number *int32, data []byte, checksum *string) (etag *string, _ error) {
+func (b *Bucket) putPart(ctx context.Context, rank limit.Rank, key string, id *string, number *int32, data []byte, checksums uploadChecksums) (etag *string, _ error) {
 	output, err := call(ctx, b, rank, "put", key, func(r *request) (*s3.UploadPartOutput, error) {
 		return b.client.UploadPart(r.ctx, &s3.UploadPartInput{Bucket: &b.S3Bucket, Key: b.fullKey(key), UploadId: id,
-			PartNumber: number, Body: body{bytes.NewReader(data), r}, ContentLength: aws.Int64(int64(len(data))), ContentMD5: checksum})
+			PartNumber: number, Body: body{bytes.NewReader(data), r}, ContentLength: aws.Int64(int64(len(data))),
+			ContentMD5: checksums.md5, ChecksumCRC32C: checksums.crc32c})
 	})
 	if err == nil {
 		etag = output.ETag

@@ -23,7 +23,7 @@ type batch struct {
 // batcher groups a listing by directory. It keeps only the directories on the path of the last key,
 // because a sorted listing never returns to another one. Any other order merely makes more batches.
 type batcher struct {
-	mkdir func(parent uint64, name string) (uint64, error)
+	mkdir func(parent uint64, name, key string) (uint64, error)
 	send  func(batch)
 	open  []*openDirectory // starts with the linked directory
 }
@@ -35,7 +35,7 @@ type openDirectory struct {
 	isMarked bool
 }
 
-func newBatcher(top uint64, mkdir func(uint64, string) (uint64, error), send func(batch)) *batcher {
+func newBatcher(top uint64, mkdir func(uint64, string, string) (uint64, error), send func(batch)) *batcher {
 	first := &openDirectory{batch: batch{directory: func() (uint64, error) { return top, nil }}, names: map[string]bool{}}
 	return &batcher{mkdir, send, []*openDirectory{first}}
 }
@@ -46,15 +46,15 @@ func (b *batcher) add(each entry) {
 			continue
 		}
 		b.leave(i + 1)
-		parent := b.open[i].directory
+		parent, key := b.open[i].directory, b.open[i].key+name+"/"
 		create := sync.OnceValues(func() (uint64, error) {
 			inode, err := parent()
 			if err != nil {
 				return 0, err
 			}
-			return b.mkdir(inode, name)
+			return b.mkdir(inode, name, key)
 		})
-		b.open = append(b.open, &openDirectory{batch: batch{key: b.open[i].key + name + "/", directory: create}, name: name, names: map[string]bool{}})
+		b.open = append(b.open, &openDirectory{batch: batch{key: key, directory: create}, name: name, names: map[string]bool{}})
 	}
 	b.leave(len(each.path.Directories) + 1)
 	directory := b.open[len(b.open)-1]

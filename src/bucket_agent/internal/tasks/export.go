@@ -1,7 +1,7 @@
 package tasks
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +27,7 @@ type export struct {
 	*Runner
 	task   *Task
 	bucket *store.Bucket
+	top    uint64 // the linked directory
 	key    string
 	begun  protocol.Reply
 	data   protocol.OpenFile
@@ -44,19 +45,41 @@ func (r *Runner) export(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
-	if origin := t.File.Origin; !t.File.Dirty && origin.ETag != "" && origin.Bucket == link.Bucket && origin.Key == key {
-		r.reportDirectory(t, link.Directory, key)
-		return nil
-	}
 	bucket := t.Settings.Buckets[link.Bucket]
 	if bucket == nil {
 		return lackOf(t, link.Bucket, status.Status)
 	}
-	if err := checkSource(bucket, link); err != nil {
+	if err := r.checkStore(ctx, t.Rank, bucket, link); err != nil {
 		return err
 	}
-	e := &export{Runner: r, task: t, bucket: bucket, key: key}
+	e := &export{Runner: r, task: t, bucket: bucket, top: link.Directory, key: key}
+	if origin := t.File.Origin; !t.File.Dirty && origin.ETag != "" && origin.Bucket == link.Bucket && origin.Key == key {
+		if isThere, err := e.checkClean(ctx); err != nil {
+			return described(bucket, key, err)
+		} else if isThere {
+			r.reportDirectory(t, link.Directory, key)
+			return nil
+		}
+	}
 	return described(bucket, key, e.run(ctx))
+}
+
+// checkClean says whether the key still has the bytes of a clean file. If not, it fails unless an upload may follow.
+func (e *export) checkClean(ctx context.Context) (bool, error) {
+	file := e.task.File
+	present, err := e.bucket.Head(ctx, e.task.Rank, e.key, "")
+	switch {
+	case store.Is(err, store.Missing) && file.IsKept():
+		return false, nil
+	case store.Is(err, store.Missing):
+		return false, fail(syscall.ESTALE, "the object that the file came from was deleted; run tfs bucket refresh, or give the file another name")
+	case err != nil || present.ETag == file.Origin.ETag && present.SizeBytes == file.Origin.SizeBytes:
+		return err == nil, err
+	}
+	if isOwn, err := e.isOwnExport(e.bucket, present); !isOwn {
+		return false, cmp.Or(err, errConflict)
+	}
+	return false, nil
 }
 
 // reportDirectory lets tfs tell which of several hard links has the key.
@@ -155,6 +178,11 @@ func (e *export) run(ctx context.Context) (err error) {
 	}
 	defer e.data.Close()
 	object, err := e.upload(ctx)
+	if refusal, isRefused := errors.AsType[overwriteRefused](err); isRefused {
+		if err = e.adoptInstead(ctx, object, refusal.error); err == nil {
+			return nil
+		}
+	}
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECANCELED) {
 		return fail(syscall.ECANCELED, "the file changed during the export, and the bucket is as before; export it again")
 	}
@@ -177,7 +205,7 @@ func (e *export) confirm() error {
 
 func identifier(number uint64) string { return strconv.FormatUint(number, 16) }
 
-var errConflict = fail(syscall.EEXIST, "conflict: the bucket has a version of this object that the file did not come from, and it stays; "+
+var errConflict = fail(syscall.EEXIST, "conflict: the bucket has a version of this object that neither the file came from nor this cluster exported, and it stays; "+
 	"give the file another name, or delete the object")
 
 // upload looks at the key first, so that a conflict costs no transfer.
@@ -192,12 +220,13 @@ func (e *export) upload(ctx context.Context) (store.Object, error) {
 				return present, err
 			}
 		}
-		upload.Replaces, err = present.ETag, e.mayReplace(ctx, present, isOwn)
+		upload.Replaces = present.ETag
+		upload.Confirm, err = e.prepareOverwrite(ctx, present, isOwn)
 	} else if store.Is(err, store.Missing) {
 		err = nil
 	}
 	if err != nil {
-		return store.Object{}, err
+		return present, err
 	}
 	object, err := e.bucket.Upload(ctx, e.task.Rank, upload)
 	if !store.Is(err, store.Changed) && !store.Is(err, store.Missing) {
@@ -213,47 +242,73 @@ func (e *export) upload(ctx context.Context) (store.Object, error) {
 	case present.Metadata[exportIDName] == upload.Metadata[exportIDName]:
 		return present, fail(syscall.EAGAIN, "an earlier upload of the file has arrived late")
 	}
+	if isOwn, _ := e.isOwnExport(e.bucket, present); isOwn {
+		return present, fail(syscall.EAGAIN, "the upload of an earlier file of that name has arrived late")
+	}
 	return present, errConflict
 }
 
-// Snapshots and backups may need the old version.
-func (e *export) mayReplace(ctx context.Context, present store.Object, isOwn bool) error {
+// overwriteRefused says why the key's object must stay.
+type overwriteRefused struct{ error }
+
+// prepareOverwrite returns the check for the moment before the new version becomes visible.
+func (e *export) prepareOverwrite(ctx context.Context, present store.Object, hasOwnID bool) (confirm func() error, err error) {
 	known := e.begun.File.Origin
-	isKnown := known.Bucket == e.bucket.Name && known.Key == e.key && known.ETag == present.ETag &&
-		(known.Version == "" || known.Version == present.Version)
-	if present.ETag == "" || !isKnown && !isOwn {
-		return errConflict
+	// As for a refresh, another version of the same bytes counts as the file's origin.
+	isKnown := known.Bucket == e.bucket.Name && known.Key == e.key && known.ETag == present.ETag && known.SizeBytes == present.SizeBytes
+	isOwn, err := e.isOwnExport(e.bucket, present)
+	if err != nil {
+		return nil, err
+	}
+	if present.ETag == "" || !isKnown && !hasOwnID && !isOwn {
+		return nil, overwriteRefused{errConflict}
 	}
 	versioning, err := e.bucket.Versioning(ctx, e.task.Rank)
-	if err == nil && !versioning.IsEnabled {
-		return fail(syscall.EEXIST, "the object exists, and the bucket has no versioning that would keep it; "+
-			"enable versioning, or give the file another name")
+	if err != nil {
+		return nil, err
+	}
+	if !versioning.IsEnabled { // Snapshots and backups may need the old version.
+		return nil, overwriteRefused{fail(syscall.EEXIST, "the object exists, and the bucket has no versioning that would keep it; "+
+			"enable versioning, or give the file another name")}
+	}
+	checkOthers, err := e.protectOthers(ctx, present, isOwn)
+	return func() error {
+		if err := checkOthers(); err != nil {
+			return err
+		}
+		// A slow export must not overwrite that of the file which has taken its name.
+		if !isKnown {
+			if isThere, err := e.isAtKey(e.task.File.Inode, e.top, e.key); !isThere {
+				return cmp.Or(err, error(syscall.ECANCELED))
+			}
+		}
+		return e.confirm()
+	}, err
+}
+
+// adoptInstead returns the refusal unless the object has the file's bytes already.
+func (e *export) adoptInstead(ctx context.Context, object store.Object, refusal error) error {
+	if isEqual, err := e.equals(ctx, object); store.Is(err, store.Unavailable) {
+		return err
+	} else if !isEqual || err != nil {
+		return refusal
+	}
+	request := adoptionOf(e.bucket, object, e.begun.Attempt)
+	request.IsEqual = true
+	_, err := e.cluster.Call(e.task.File.Inode, protocol.Request{Adopt: request})
+	if lacksRequest(err) {
+		return refusal
 	}
 	return err
 }
 
-var errDiffers = errors.New("the data differs")
-
-// equals compares the file with an upload of an earlier attempt, whose agent died before the commit.
+// equals compares the file with an object, such as the upload of an agent that died before the commit.
 func (e *export) equals(ctx context.Context, object store.Object) (bool, error) {
 	if object.SizeBytes != e.begun.File.SizeBytes {
 		return false, nil
 	}
-	err := e.bucket.Download(ctx, e.task.Rank, object, func(theirs []byte, offset int64) error {
-		ours := make([]byte, len(theirs))
-		if count, err := e.data.ReadAt(ours, offset); count < len(ours) {
-			return err
-		}
-		if !bytes.Equal(ours, theirs) {
-			return errDiffers
-		}
-		return nil
-	})
-	if err == nil {
-		return true, e.confirm()
+	if isEqual, err := e.bucket.Equals(ctx, e.task.Rank, object, e.data); !isEqual || err != nil {
+		return false, err
 	}
-	if err == errDiffers {
-		return false, nil
-	}
-	return false, err
+	return true, e.confirm()
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"trainfs/bucket_agent/internal/keys"
 	"trainfs/bucket_agent/internal/protocol"
 	"trainfs/bucket_agent/internal/store"
 )
@@ -34,16 +35,15 @@ func (f *refresh) importBatch(ctx context.Context, b batch) error {
 	if err == nil {
 		err = f.importEntries(ctx, directory, b.entries)
 	}
-	if errors.Is(err, syscall.EDQUOT) {
-		return fail(syscall.EDQUOT, "the files of bucket %s exceed a trainfs quota of user %d, group %d or the linked directory's project; "+
-			"they get the owners of that directory, and count in full even while they are released; see tfs quota, and raise the limit",
-			f.bucket.Name, f.top.UID, f.top.GID)
+	if len(b.entries) == 0 {
+		path, _ := keys.ToPath(b.key)
+		b.entries = []entry{{store.Object{Key: b.key}, path}}
+	}
+	if err == syscall.EDQUOT { // from the directory's creation
+		return f.postpone(b.entries...)
 	}
 	if !errors.Is(err, syscall.ENOTDIR) && !isLocal(err) {
 		return described(f.bucket, b.key, err)
-	}
-	if len(b.entries) == 0 {
-		b.entries = []entry{{Object: store.Object{Key: b.key}}}
 	}
 	for _, each := range b.entries {
 		if errors.Is(err, syscall.ENOTDIR) {
@@ -58,6 +58,7 @@ func (f *refresh) importBatch(ctx context.Context, b batch) error {
 // pending is an entry that has no final outcome yet.
 type pending struct {
 	protocol.Import
+	listed    entry
 	mdt       int // -1: that of the directory
 	needsHead bool
 	isDropped bool
@@ -67,7 +68,7 @@ func (f *refresh) importEntries(ctx context.Context, directory uint64, entries [
 	var open []*pending
 	for _, each := range entries {
 		// Some servers list some objects without an ETag.
-		open = append(open, &pending{mdt: -1, needsHead: each.ETag == "",
+		open = append(open, &pending{listed: each, mdt: -1, needsHead: each.ETag == "",
 			Import: protocol.Import{Name: each.path.Name, Origin: originOf(f.bucket, each.Object), MtimeSeconds: max(each.Modified.Unix(), 0)}})
 	}
 	for round := 0; len(open) > 0 && round < importRoundsMax; round++ {
@@ -89,7 +90,7 @@ func (f *refresh) importEntries(ctx context.Context, directory uint64, entries [
 		}
 		open = nil
 		for mdt, some := range byMDT {
-			again, err := f.importAt(directory, mdt, some)
+			again, err := f.importAt(ctx, directory, mdt, some)
 			if err != nil {
 				return err
 			}
@@ -116,16 +117,18 @@ func (f *refresh) lookAgain(ctx context.Context, directory uint64, each *pending
 	if each.isDropped {
 		return nil
 	}
-	file, err := f.fileAt(directory, each.Name)
+	_, file, err := f.fileAt(directory, each.Name)
 	if err != nil {
 		return err
 	}
 	each.isDropped = file.Origin == each.Origin
-	if mayBeLastCopy(file) && file.Origin.ETag != object.ETag {
-		each.isDropped = true
-		// The export may have ended since the first request.
-		if isCurrent, _ := f.bucket.IsCurrent(ctx, f.task.Rank, objectOf(file.Origin)); !isCurrent {
-			f.conflict(each.Origin.Key, exportOverwritten)
+	if file.Origin.Key == object.Key && file.Origin.ETag != object.ETag {
+		reason, err := f.reasonToKeep(file, object)
+		if err != nil {
+			return err
+		}
+		if each.isDropped = reason != ""; each.isDropped {
+			f.conflictUnlessCurrent(ctx, file, reason)
 		}
 	}
 	if !f.versioning.HasIDs { // The agent may not list versions, and so perhaps not read them. An exported file has one nevertheless.
@@ -134,8 +137,26 @@ func (f *refresh) lookAgain(ctx context.Context, directory uint64, each *pending
 	return nil
 }
 
-// fileAt returns an empty File if no file with an origin has that name.
-func (f *refresh) fileAt(directory uint64, name string) (protocol.File, error) {
+// reasonToKeep says why an object with other data must not replace the file, or nothing.
+func (f *refresh) reasonToKeep(file protocol.File, object store.Object) (string, error) {
+	if file.IsKept() {
+		return exportOverwritten, nil
+	}
+	if isOwn, err := f.isOwnExport(f.bucket, object); !isOwn {
+		return "", err
+	}
+	return "the file is older than the version that was exported from here, and stays; export it, or remove it", nil
+}
+
+// An export may have ended since the agent looked at the object.
+func (f *refresh) conflictUnlessCurrent(ctx context.Context, file protocol.File, reason string) {
+	if object, _ := f.head(ctx, file.Origin.Key); originOf(f.bucket, object) != file.Origin {
+		f.conflict(file.Origin.Key, reason)
+	}
+}
+
+// fileAt returns an empty File if no regular file has that name, and an empty Stat if nothing has it.
+func (f *refresh) fileAt(directory uint64, name string) (protocol.Stat, protocol.File, error) {
 	var state protocol.Reply
 	found, err := f.cluster.Lookup(directory, name)
 	if err == nil && found.Mode&syscall.S_IFMT == syscall.S_IFREG {
@@ -144,11 +165,11 @@ func (f *refresh) fileAt(directory uint64, name string) (protocol.File, error) {
 	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ESTALE) || errors.Is(err, syscall.ENODATA) {
 		err = nil
 	}
-	return state.File, err
+	return found, state.File, err
 }
 
 // importAt returns the entries that need another round.
-func (f *refresh) importAt(directory uint64, mdt int, entries []*pending) (again []*pending, err error) {
+func (f *refresh) importAt(ctx context.Context, directory uint64, mdt int, entries []*pending) (again []*pending, err error) {
 	request := protocol.ImportFiles{UID: f.top.UID, GID: f.top.GID, Mode: f.top.Mode & 0o666}
 	if f.top.Mode&syscall.S_ISVTX != 0 { // Such a directory lets others add files, but not change its owner's.
 		request.Mode &^= 0o022
@@ -166,22 +187,30 @@ func (f *refresh) importAt(directory uint64, mdt int, entries []*pending) (again
 	if len(reply.Outcomes) != len(entries) {
 		return nil, errors.New("malformed reply from the MDS")
 	}
+	var taken errgroup.Group
+	taken.SetLimit(parallelHeads)
+	defer taken.Wait()
 	for i, outcome := range reply.Outcomes {
 		each, errno := entries[i], syscall.Errno(outcome.Error)
 		switch {
 		case outcome.Kind == "unchanged":
+			f.unchanged.Add(1)
 		case outcome.Kind == "created":
 			f.task.update(func(p *protocol.Progress) { p.Created++ })
 		case outcome.Kind == "replaced":
 			f.task.update(func(p *protocol.Progress) { p.Replaced++ })
 		case outcome.Kind == "conflict":
-			f.reportTaken(directory, each)
+			taken.Go(func() error { f.resolveTaken(ctx, directory, each); return nil })
 		case outcome.Kind == "elsewhere":
 			each.mdt = int(outcome.MDT)
 			again = append(again, each)
 		case outcome.Kind == "differs" || errno == syscall.EAGAIN:
 			each.needsHead, each.MayReplace, each.Replaces = true, outcome.Present != "", outcome.Present
 			again = append(again, each)
+		case errno == syscall.EDQUOT:
+			if err := f.postpone(each.listed); err != nil {
+				return nil, err
+			}
 		case isLocal(errno):
 			f.conflict(each.Origin.Key, "the file cannot be created: "+errno.Error())
 		default:
@@ -191,23 +220,28 @@ func (f *refresh) importAt(directory uint64, mdt int, entries []*pending) (again
 	return again, nil
 }
 
-// The MDT of a name does not know the origin of a file on another MDT, as after a migration of the directory.
-func (f *refresh) reportTaken(directory uint64, each *pending) {
-	found, err := f.cluster.Lookup(directory, each.Name)
-	var state protocol.Reply
-	if err == nil && !found.IsDirectory() {
-		state, _ = f.cluster.Call(found.Inode, protocol.Request{State: true})
+// resolveTaken adopts or reports what has the name of an object. The MDT of a name does not know the origin of a
+// file on another MDT, as after a migration of the directory.
+func (f *refresh) resolveTaken(ctx context.Context, directory uint64, each *pending) {
+	key := each.Origin.Key
+	found, file, err := f.fileAt(directory, each.Name)
+	isSettled := file.Origin == each.Origin
+	if err == nil && !isSettled && file.Inode != 0 && file.SizeBytes == each.Origin.SizeBytes {
+		isSettled, err = f.adopt(ctx, f.task, f.bucket, file, key)
 	}
-	switch origin := state.File.Origin; {
-	case err == nil && found.IsDirectory():
-		f.skip(each.Origin.Key, "a directory has that name")
-	case origin == each.Origin:
-	case origin.Bucket == each.Origin.Bucket && origin.Key == each.Origin.Key && mayBeLastCopy(state.File):
-		f.conflict(each.Origin.Key, exportOverwritten)
-	case origin.Bucket == each.Origin.Bucket && origin.Key == each.Origin.Key && !state.File.Dirty:
-		f.conflict(each.Origin.Key, "the object has changed, but the file is open for writing, or its name is on another MDT; "+
+	isOfKey := file.Origin.Bucket == f.bucket.Name && file.Origin.Key == key
+	switch {
+	case err != nil:
+		f.conflict(key, "the file cannot be compared with the object, and stays: "+err.Error())
+	case isSettled:
+	case found.IsDirectory():
+		f.skip(key, "a directory has that name")
+	case isOfKey && file.IsKept():
+		f.conflictUnlessCurrent(ctx, file, exportOverwritten)
+	case isOfKey && !file.Dirty:
+		f.conflict(key, "the object has changed, but the file is open for writing, or its name is on another MDT; "+
 			"remove the file, and refresh again")
 	default:
-		f.conflict(each.Origin.Key, "the file has changed here, or did not come from this object; it stays")
+		f.conflict(key, "the file has changed here, is open for writing, or did not come from this object; it stays")
 	}
 }

@@ -3,6 +3,7 @@ package tasks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -27,19 +28,29 @@ const (
 	settleQuiet, settleMax = 5 * time.Second, time.Minute
 	// For the check of another bucket's object, on behalf of a restore.
 	foreignCheckTimeout = 3 * time.Second
+	// For this long, released objects count as waiting for the next recovery checkpoint.
+	deferredFor = time.Hour
 )
 
 type spaceState struct {
-	measured   atomic.Pointer[protocol.Space]
-	fullAt     atomic.Pointer[time.Time] // when a restore last lacked space
-	reclaiming *limit.Limit              // one bucket at a time, so that two do not both free the same excess
-	turns      sync.Map                  // a *turn for each bucket
+	measured         atomic.Pointer[protocol.Space]
+	fullAt           atomic.Pointer[time.Time] // when a restore last lacked space
+	reclaiming       *limit.Limit              // one bucket at a time, so that two do not both free the same excess
+	turns            sync.Map                  // a *turn for each bucket
+	refused          refusals
+	prefetchingBytes atomic.Int64 // in flight, with copies
+
+	// What releases will free at the next recovery checkpoint. These belong to the holder of `reclaiming`.
+	deferredBytes int64
+	deferredAt    time.Time
 }
 
 // turn orders the restores of a bucket that lack space.
 type turn struct {
 	*limit.Limit
-	failedAt time.Time // belongs to the holder
+	// The last restore that has failed. These belong to the holder.
+	failedAt    time.Time
+	failedBytes int64
 }
 
 func (s *spaceState) last() protocol.Space {
@@ -71,15 +82,23 @@ func (r *Runner) Measure() (protocol.Space, error) {
 var errNotCurrent = fail(syscall.EIO, "the file's object is no longer the current version, so this may be the last copy, and it stays")
 
 func (r *Runner) release(ctx context.Context, rank limit.Rank, bucket *store.Bucket, file protocol.File) error {
-	if file.Exported || file.Sealed {
+	return r.checkAndRelease(ctx, rank, bucket, file, false)
+}
+
+func (r *Runner) checkAndRelease(ctx context.Context, rank limit.Rank, bucket *store.Bucket, file protocol.File, sparesOpen bool) error {
+	if err := r.checkLinkedStore(ctx, rank, bucket); err != nil {
+		return err
+	}
+	mustBeCurrent := file.IsKept() || file.Sealed
+	if err := bucket.Check(ctx, rank, objectOf(file.Origin)); err != nil {
+		return err
+	}
+	if mustBeCurrent { // This is the last request, so that the result is fresh at the commit.
 		if isCurrent, err := bucket.IsCurrent(ctx, rank, objectOf(file.Origin)); !isCurrent {
 			return described(bucket, file.Origin.Key, cmp.Or(err, errNotCurrent))
 		}
 	}
-	if err := bucket.Check(ctx, rank, objectOf(file.Origin)); err != nil {
-		return err
-	}
-	_, err := r.cluster.Call(file.Inode, protocol.Request{CommitRelease: &file.Origin})
+	_, err := r.cluster.Call(file.Inode, protocol.Request{CommitRelease: &file.Origin, IsCurrent: mustBeCurrent, SparesOpen: sparesOpen})
 	if err == nil {
 		metrics.Released.WithLabelValues(bucket.Name).Add(float64(file.SizeBytes))
 	}
@@ -95,8 +114,14 @@ func (r *Runner) reclaim(ctx context.Context, t *Task, bucket *store.Bucket) err
 	}
 	defer release()
 	for {
-		round := releaseRound{Runner: r, task: t, buckets: []*store.Bucket{bucket}, spare: spareFor}
+		if time.Since(r.space.deferredAt) > deferredFor {
+			r.space.deferredBytes = 0
+		}
+		round := releaseRound{Runner: r, task: t, buckets: []*store.Bucket{bucket}, spare: spareFor, awaitsSpared: true}
 		err := round.run(ctx)
+		if round.deferredBytes > 0 {
+			r.space.deferredBytes, r.space.deferredAt = r.space.deferredBytes+round.deferredBytes, time.Now()
+		}
 		t.update(func(p *protocol.Progress) { p.Objects, p.Bytes = p.Objects+round.files, p.Bytes+round.bytes })
 		if err != nil || round.files == 0 {
 			return err
@@ -106,40 +131,55 @@ func (r *Runner) reclaim(ctx context.Context, t *Task, bucket *store.Bucket) err
 
 // makeSpace releases files of all buckets for a restore that has met ENOSPC. It does so also below
 // the watermarks, because only the file's pool may be full. It does not wait for a task `reclaim`,
-// whose bucket may hang. With `hasSpared`, further files can be released in a few seconds.
-func (r *Runner) makeSpace(ctx context.Context, t *Task) (hasReleased, hasSpared bool, err error) {
-	round := releaseRound{Runner: r, task: t, spare: spareAtLeastFor, atLeastBytes: t.File.SizeBytes}
+// whose bucket may hang. With `hasSpared`, enough files can be released in a few seconds.
+func (r *Runner) makeSpace(ctx context.Context, t *Task, fit protocol.Fit, awaitsSpared bool) (hasReleased, hasSpared bool, err error) {
+	round := releaseRound{Runner: r, task: t, spare: spareAtLeastFor, fit: &fit, awaitsSpared: awaitsSpared}
 	for _, bucket := range t.Settings.Buckets {
 		if bucket.Problem() == "" || bucket.Name == t.Bucket {
 			round.buckets = append(round.buckets, bucket)
 		}
 	}
 	err = round.run(ctx)
-	return round.files > 0, round.hasSpared, err
+	return round.files > 0, round.sparedBytes > 0 && round.coldBytes+round.sparedBytes >= missingBytes(fit), err
 }
 
 type releaseRound struct {
 	*Runner
 	task         *Task
 	buckets      []*store.Bucket
+	fit          *protocol.Fit // of the restore that lacks space, if there is one
 	spare        time.Duration
-	atLeastBytes int64 // of files, before their copies
-	hasSpared    bool
+	awaitsSpared bool // rather than release open files
 
-	mutex        sync.Mutex
-	files, bytes int64
-	freedBytes   int64 // with copies
-	failed       map[string]error
+	// What the files of the last scan would free.
+	coldBytes, sparedBytes int64
+
+	mutex         sync.Mutex
+	files, bytes  int64
+	freedBytes    int64 // with copies
+	deferredBytes int64 // of those
+	open          []protocol.File
+	failed        map[string]error
+}
+
+// goals returns how much to free, and how much of that justifies the release of open files.
+func (r *releaseRound) goals(space protocol.Space) (wantedBytes, urgentBytes int64) {
+	settings := r.task.Settings
+	if r.fit == nil {
+		return space.BytesAbove(settings.LowWatermark), space.BytesAbove(settings.HighWatermark)
+	}
+	if urgentBytes = missingBytes(*r.fit); urgentBytes <= 0 { // A write has failed nevertheless.
+		urgentBytes = r.fit.NeededBytes
+	}
+	// Each round waits for the OSTs' reports, so it must make room for more than one small file.
+	return max(r.fit.BytesAbove(settings.LowWatermark), r.fit.TotalBytes/20, r.fit.NeededBytes), urgentBytes
 }
 
 func (r *releaseRound) run(ctx context.Context) error {
 	before, err := r.Measure()
-	excess := before.BytesAbove(r.task.Settings.LowWatermark)
-	if err != nil || excess <= 0 && r.atLeastBytes == 0 {
+	wantedBytes, urgentBytes := r.goals(before)
+	if err != nil || wantedBytes <= 0 {
 		return err
-	}
-	if r.atLeastBytes > 0 { // Each round waits for the OSTs' reports, so it must make room for more than one small file.
-		excess = max(excess, before.TotalBytes/20)
 	}
 	r.failed = map[string]error{}
 	// If none of the coldest files can be released, as when their objects are gone, warmer ones follow.
@@ -149,13 +189,23 @@ func (r *releaseRound) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for rest := candidates; len(rest) > 0 && (r.freedBytes < excess || r.bytes < r.atLeastBytes) && ctx.Err() == nil; {
-			rest = r.releaseSome(ctx, rest, excess)
+		if r.fit != nil && r.coldBytes < missingBytes(*r.fit) {
+			break
 		}
-		if len(candidates) < candidatesMax {
+		firstOpen := slices.IndexFunc(candidates, func(file protocol.File) bool { return file.Open })
+		if firstOpen < 0 {
+			firstOpen = len(candidates)
+		}
+		r.releaseUntil(ctx, candidates[:firstOpen], wantedBytes)
+		hasTriedAllClosed := firstOpen < candidatesMax
+		if hasTriedAllClosed && (!r.awaitsSpared || r.freedBytes+r.sparedBytes < urgentBytes) {
+			r.releaseOpen(ctx, slices.Concat(r.open, candidates[firstOpen:]), urgentBytes)
+		}
+		if hasTriedAllClosed {
 			break
 		}
 		tried = candidates[candidatesMax-1]
+		r.open = nil // The next scan shows them as open.
 	}
 	if r.files == 0 {
 		return cmp.Or(context.Cause(ctx), r.failed[r.task.Bucket])
@@ -164,8 +214,24 @@ func (r *releaseRound) run(ctx context.Context) error {
 	return r.settle(ctx, before)
 }
 
+// An open file may be read from a page cache all the time, so it is warmer than any other.
 func byLastUse(a, b protocol.File) int {
+	switch {
+	case a.Open && !b.Open:
+		return 1
+	case b.Open && !a.Open:
+		return -1
+	}
 	return cmp.Or(cmp.Compare(a.UsedSeconds, b.UsedSeconds), cmp.Compare(a.Inode, b.Inode))
+}
+
+// helps says whether the file's release frees space that the round needs.
+func (r *releaseRound) helps(file protocol.File) bool {
+	if r.fit == nil {
+		return !file.Elsewhere
+	}
+	// If the OSTs have enough space, the MDT may be full.
+	return !file.FreesLater && (!file.Elsewhere || r.fit.Pool == "" && missingBytes(*r.fit) <= 0)
 }
 
 // coldest returns the coldest of the files that are warmer than `tried`.
@@ -175,25 +241,34 @@ func (r *releaseRound) coldest(ctx context.Context, tried protocol.File) ([]prot
 		slices.SortFunc(found, byLastUse)
 		found = found[:min(len(found), candidatesMax)]
 	}
-	now := time.Now()
+	now, pool := time.Now(), ""
+	if r.fit != nil {
+		pool = r.fit.Pool
+	}
+	r.coldBytes, r.sparedBytes = 0, 0
+	visit := func(files []protocol.File) {
+		for _, file := range files {
+			if !r.helps(file) || r.space.refused.has(file, now) {
+				continue
+			}
+			storedBytes := storedBytesAtMost(file)
+			// A time far in the future was set by a user, and must not pin the file.
+			if now.Sub(time.Unix(file.UsedSeconds, 0)).Abs() < r.spare {
+				r.sparedBytes += storedBytes
+			} else if byLastUse(file, tried) > 0 {
+				r.coldBytes += storedBytes
+				found = append(found, file)
+			}
+		}
+		if len(found) >= 2*candidatesMax {
+			trim()
+		}
+	}
 	for _, bucket := range r.buckets {
 		if r.failed[bucket.Name] != nil {
 			continue
 		}
-		err := r.scan(ctx, bucket.Name, "releasable", func(files []protocol.File) {
-			for _, file := range files {
-				// A time far in the future was set by a user, and must not pin the file.
-				if now.Sub(time.Unix(file.UsedSeconds, 0)).Abs() < r.spare {
-					r.hasSpared = true
-				} else if byLastUse(file, tried) > 0 {
-					found = append(found, file)
-				}
-			}
-			if len(found) >= 2*candidatesMax {
-				trim()
-			}
-		})
-		if err != nil {
+		if err := r.scanPool(ctx, bucket.Name, "releasable", pool, visit); err != nil {
 			return nil, err
 		}
 	}
@@ -201,22 +276,51 @@ func (r *releaseRound) coldest(ctx context.Context, tried protocol.File) ([]prot
 	return found, nil
 }
 
+func storedBytesAtMost(file protocol.File) int64 {
+	return cmp.Or(file.StoredBytes, file.SizeBytes*copiesMax)
+}
+
+// releaseOpen does nothing unless the files can reach the goal, because their readers may download them again.
+func (r *releaseRound) releaseOpen(ctx context.Context, files []protocol.File, goalBytes int64) {
+	files = slices.DeleteFunc(files, func(file protocol.File) bool { return file.FreesLater })
+	reachableBytes := r.freedBytes
+	for _, file := range files {
+		reachableBytes += storedBytesAtMost(file)
+	}
+	if reachableBytes >= goalBytes || len(files) >= candidatesMax {
+		slices.SortFunc(files, byLastUse)
+		r.releaseUntil(ctx, files, goalBytes)
+	}
+}
+
+func (r *releaseRound) releaseUntil(ctx context.Context, candidates []protocol.File, goalBytes int64) {
+	for len(candidates) > 0 && r.freedBytes < goalBytes && ctx.Err() == nil {
+		candidates = r.releaseSome(ctx, candidates, goalBytes)
+	}
+}
+
+func (r *releaseRound) bytesFreedBy(file protocol.File) (int64, error) {
+	if file.StoredBytes > 0 {
+		return file.StoredBytes, nil
+	}
+	stat, err := r.cluster.Stat(file.Inode) // An older MDS does not report that size.
+	return file.SizeBytes * int64(max(stat.Copies, 1)), err
+}
+
 // releaseSome releases the first candidates at once, no more than needed, and returns the others.
-func (r *releaseRound) releaseSome(ctx context.Context, candidates []protocol.File, excess int64) []protocol.File {
+func (r *releaseRound) releaseSome(ctx context.Context, candidates []protocol.File, goalBytes int64) []protocol.File {
 	var batch []func()
-	plannedBytes, plannedFreed := r.bytes, r.freedBytes
-	for len(candidates) > 0 && len(batch) < parallelReleases && (plannedFreed < excess || plannedBytes < r.atLeastBytes) {
+	for plannedBytes := r.freedBytes; len(candidates) > 0 && len(batch) < parallelReleases && plannedBytes < goalBytes; {
 		file := candidates[0]
 		candidates = candidates[1:]
-		if r.failed[file.Origin.Bucket] != nil {
+		if r.failed[file.Origin.Bucket] != nil || file.FreesLater && plannedBytes+r.space.deferredBytes >= goalBytes {
 			continue
 		}
-		stat, err := r.cluster.Stat(file.Inode)
+		freed, err := r.bytesFreedBy(file)
 		if err != nil {
 			continue
 		}
-		freed := file.SizeBytes * int64(max(stat.Copies, 1))
-		plannedBytes, plannedFreed = plannedBytes+file.SizeBytes, plannedFreed+freed
+		plannedBytes += freed
 		batch = append(batch, func() { r.releaseOne(ctx, file, freed) })
 	}
 	var group sync.WaitGroup
@@ -234,15 +338,24 @@ func (r *releaseRound) releaseOne(ctx context.Context, file protocol.File, freed
 		ctx, cancel = context.WithTimeout(ctx, foreignCheckTimeout)
 		defer cancel()
 	}
-	err := r.release(ctx, r.task.Rank, r.task.Settings.Buckets[name], file)
+	err := r.checkAndRelease(ctx, r.task.Rank, r.task.Settings.Buckets[name], file, !file.Open)
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	switch {
 	case err == nil:
 		r.files, r.bytes, r.freedBytes = r.files+1, r.bytes+file.SizeBytes, r.freedBytes+freed
+		if file.FreesLater {
+			r.deferredBytes += freed
+		}
 	case store.Is(err, store.Unavailable) || store.Is(err, store.Misconfigured) || ctx.Err() != nil:
 		r.failed[name] = err
+	case errors.Is(err, syscall.ETXTBSY):
+		file.Open = true
+		r.open = append(r.open, file)
 	default:
+		if _, isRemote := errors.AsType[*store.Error](err); isRemote || errors.Is(err, errNotCurrent) {
+			r.space.refused.add(file, time.Now())
+		}
 		logs.Debug("not released: %v", err)
 	}
 }
@@ -251,7 +364,7 @@ func (r *releaseRound) releaseOne(ctx context.Context, file protocol.File, freed
 func (r *releaseRound) settle(ctx context.Context, before protocol.Space) error {
 	start := time.Now()
 	gained, previous, lastGain := int64(0), before, start
-	for time.Since(lastGain) < settleQuiet && time.Since(start) < settleMax && gained < r.freedBytes/10*9 {
+	for time.Since(lastGain) < settleQuiet && time.Since(start) < settleMax && gained < (r.freedBytes-r.deferredBytes)/10*9 {
 		if !store.Pause(ctx, 200*time.Millisecond) {
 			return context.Cause(ctx)
 		}

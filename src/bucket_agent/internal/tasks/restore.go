@@ -1,38 +1,58 @@
 package tasks
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"syscall"
 	"time"
 
-	"trainfs/bucket_agent/internal/logs"
 	"trainfs/bucket_agent/internal/protocol"
 	"trainfs/bucket_agent/internal/store"
 )
 
 // A restore that lacks space fails after this many rounds of makeSpace, or after that many that find no file to release.
 const (
-	spaceRoundsMax      = 20
+	spaceRoundsMax      = 30
 	idleSpaceRoundsMax  = 3
 	pauseAfterIdleRound = 2 * time.Second
-	// Files that are still spared this long after the last release are in constant use.
-	waitForSparedMax = 2 * spareAtLeastFor
+	// Files that are still spared this long after the last release are in constant use. Clients report a read up to 10 s late.
+	waitForSparedMax = 2*spareAtLeastFor + 10*time.Second
 	// For this long after an ENOSPC, restores claim their space before they download.
-	claimFor = 5 * time.Minute
+	claimFor  = 5 * time.Minute
+	copiesMax = 3
 )
+
+func missingBytes(fit protocol.Fit) int64 { return fit.NeededBytes - fit.AvailableBytes }
+
+// fitOf assumes one copy on any OST if the MDS does not know better. It returns ESTALE if the file needs no restore.
+func (r *Runner) fitOf(file protocol.File) (protocol.Fit, error) {
+	reply, err := r.cluster.Call(file.Inode, protocol.Request{State: true})
+	if errors.Is(err, syscall.ESTALE) || err == nil && !reply.File.Released {
+		return protocol.Fit{}, syscall.ESTALE
+	}
+	if reply.Fit.NeededBytes > 0 {
+		return reply.Fit, nil
+	}
+	space, err := r.Measure()
+	return protocol.Fit{Space: space, NeededBytes: file.SizeBytes}, err
+}
 
 // restore succeeds also if the file no longer needs it. A client that still lacks the data asks again.
 func (r *Runner) restore(ctx context.Context, t *Task, bucket *store.Bucket) error {
 	isPrefetch := t.Urgency == protocol.Prefetch
-	if isPrefetch && r.space.last().BytesAbove(t.Settings.HighWatermark)+t.File.SizeBytes > 0 {
-		return nil
+	fit := protocol.Fit{Space: r.space.last(), NeededBytes: t.File.SizeBytes * copiesMax}
+	if missingBytes(fit) > 0 {
+		fit, _ = r.fitOf(t.File) // fill meets the same error.
+	}
+	if isPrefetch {
+		inFlightBytes := r.space.prefetchingBytes.Add(fit.NeededBytes)
+		defer r.space.prefetchingBytes.Add(-fit.NeededBytes)
+		if r.space.last().BytesAbove(t.Settings.HighWatermark)+inFlightBytes > 0 {
+			return nil
+		}
 	}
 	err := error(syscall.ENOSPC)
-	if t.File.SizeBytes <= r.space.last().AvailableBytes {
+	if missingBytes(fit) <= 0 {
 		err = r.fill(ctx, t, bucket)
 	}
 	if errors.Is(err, syscall.ENOSPC) {
@@ -52,24 +72,29 @@ func (r *Runner) fillWithLittleSpace(ctx context.Context, t *Task, bucket *store
 		return err
 	}
 	defer release()
-	// The other files of a load that has just failed need not wait for the same result.
-	isHopeless := t.Urgency != protocol.Reader && time.Since(turn.failedAt) < idleSpaceRoundsMax*pauseAfterIdleRound
+	// The other files of a load that has just failed need not wait for the same result. A much smaller one may fit.
+	isHopeless := t.Urgency != protocol.Reader && t.File.SizeBytes > turn.failedBytes/2 &&
+		time.Since(turn.failedAt) < idleSpaceRoundsMax*pauseAfterIdleRound
 	releasedAt := time.Now()
 	for round, idleRounds := 0, 0; round < spaceRoundsMax && idleRounds < idleSpaceRoundsMax; round++ {
-		space, err := r.Measure()
+		fit, err := r.fitOf(t.File)
+		if errors.Is(err, syscall.ESTALE) {
+			return nil
+		}
 		if err != nil {
 			return err
 		}
-		if t.File.SizeBytes <= space.AvailableBytes {
+		if missingBytes(fit) <= 0 {
 			if err := r.fill(ctx, t, bucket); !errors.Is(err, syscall.ENOSPC) {
 				return err
 			}
 		}
-		if isHopeless || t.File.SizeBytes > space.TotalBytes {
+		if isHopeless || fit.NeededBytes > fit.TotalBytes {
 			return noSpace(t)
 		}
 		r.space.fullAt.Store(new(time.Now()))
-		hasReleased, hasSpared, err := r.makeSpace(ctx, t)
+		awaitsSpared := time.Since(releasedAt) < waitForSparedMax
+		hasReleased, hasSpared, err := r.makeSpace(ctx, t, fit, awaitsSpared)
 		if err != nil {
 			return err
 		}
@@ -77,107 +102,17 @@ func (r *Runner) fillWithLittleSpace(ctx context.Context, t *Task, bucket *store
 			releasedAt = time.Now()
 			continue
 		}
-		if !hasSpared || time.Since(releasedAt) >= waitForSparedMax {
+		if !hasSpared || !awaitsSpared {
 			idleRounds++
 		}
 		if !store.Pause(ctx, pauseAfterIdleRound) {
 			return context.Cause(ctx)
 		}
 	}
-	turn.failedAt = time.Now()
+	turn.failedAt, turn.failedBytes = time.Now(), t.File.SizeBytes
 	return noSpace(t)
 }
 
 func noSpace(t *Task) error {
 	return fail(syscall.ENOSPC, "there is no space for %d bytes, and too few files can be released", t.File.SizeBytes)
-}
-
-type unnamedFile struct {
-	protocol.OpenFile
-	inode uint64
-}
-
-func (r *Runner) beginFill(file protocol.File) (unnamedFile, error) {
-	reply, err := r.cluster.Call(file.Inode, protocol.Request{BeginFill: &file.Origin})
-	if err != nil {
-		return unnamedFile{}, err
-	}
-	opened, err := r.cluster.Open(reply.Fill, true)
-	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ESTALE) { // A failover has come between the two.
-		err = syscall.EAGAIN
-	}
-	return unnamedFile{opened, reply.Fill}, err
-}
-
-var filler = sync.OnceValue(func() []byte { return bytes.Repeat([]byte{0xff}, 2<<20) })
-
-// claim writes the whole file, because fallocate reserves nothing, and a full OST still accepts overwrites.
-func (f unnamedFile) claim(ctx context.Context, sizeBytes int64) error {
-	for offset := int64(0); offset < sizeBytes; {
-		count, err := f.WriteAt(filler()[:min(int64(len(filler())), sizeBytes-offset)], offset)
-		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
-			return err
-		}
-		offset += int64(count)
-	}
-	return f.Sync()
-}
-
-// fill creates the unnamed file while the first requests are in flight. While the bucket has a
-// problem it waits for data first, so that retries cost the MDS nothing.
-func (r *Runner) fill(ctx context.Context, t *Task, bucket *store.Bucket) error {
-	t.update(func(p *protocol.Progress) { p.Bytes = 0 })
-	var once sync.Once
-	var target unnamedFile
-	var targetErr error
-	open := func() { once.Do(func() { target, targetErr = r.beginFill(t.File) }) }
-	if bucket.Problem() == "" {
-		go open()
-	}
-	defer func() {
-		once.Do(func() {}) // waits for open, or prevents it
-		if target.OpenFile != nil {
-			target.Close()
-		}
-	}()
-	write := func(data []byte, offset int64) error {
-		if open(); targetErr != nil {
-			return targetErr
-		}
-		count, err := target.WriteAt(data, offset)
-		t.addBytes(int64(count))
-		return err
-	}
-	var err error
-	// The OSTs report their space late, so only a write shows whether a download would be in vain.
-	if r.space.wasFullLately() && bucket.Problem() == "" {
-		open()
-		if err = targetErr; err == nil {
-			err = target.claim(ctx, t.File.SizeBytes)
-		}
-	}
-	if err == nil {
-		err = bucket.Download(ctx, t.Rank, objectOf(t.File.Origin), write)
-	}
-	if err == nil {
-		open()
-		err = targetErr
-	}
-	if err == nil {
-		err = target.Sync()
-	}
-	if err == nil {
-		_, err = r.cluster.Call(t.File.Inode, protocol.Request{CommitFill: &protocol.CommitFill{Fill: target.inode, Origin: t.File.Origin}})
-	}
-	switch {
-	case errors.Is(err, syscall.ENOSPC):
-		r.space.fullAt.Store(new(time.Now()))
-	case errors.Is(err, syscall.ESTALE):
-		logs.Debug("%s: the restore is no longer needed", bucket.Describe(t.File.Origin.Key))
-		return nil
-	case errors.Is(err, syscall.EIO): // The agent may have lost its session, which must not fail a reader.
-		logs.Warning("%s: cannot write the restored data: %v; retrying", bucket.Describe(t.File.Origin.Key), err)
-		return fail(syscall.EAGAIN, "cannot write the restored data: %v", err)
-	}
-	return err
 }

@@ -27,6 +27,7 @@ func (c *fullCluster) Call(_ uint64, request protocol.Request) (reply protocol.R
 	if request.Scan != nil {
 		return c.page(request.Scan.After), nil
 	}
+	reply.File.Released = true
 	reply.Status.MDTs = append(reply.Status.MDTs, 0)
 	return reply, nil
 }
@@ -47,7 +48,7 @@ func TestAFileInConstantUseDoesNotProlongTheWaitForSpace(t *testing.T) {
 		rounds := 0
 		runner := NewRunner(&fullCluster{page: func(uint64) protocol.Reply {
 			rounds++
-			return protocol.Reply{Files: []protocol.File{{Inode: 1, UsedSeconds: time.Now().Unix()}}}
+			return protocol.Reply{Files: []protocol.File{{Inode: 1, SizeBytes: 1, UsedSeconds: time.Now().Unix()}}}
 		}})
 		task, bucket := readerTask()
 		err := runner.fillWithLittleSpace(t.Context(), task, bucket)
@@ -60,28 +61,48 @@ func TestAFileInConstantUseDoesNotProlongTheWaitForSpace(t *testing.T) {
 func TestWarmerFilesFollowThoseThatCannotBeReleased(t *testing.T) {
 	files := make([]protocol.File, candidatesMax+1)
 	for i := range files {
-		files[i].Inode = uint64(i + 1)
+		files[i] = protocol.File{Inode: uint64(i + 1), SizeBytes: 1}
 	}
 	cluster := &fullCluster{tried: map[uint64]int{}, page: func(uint64) protocol.Reply { return protocol.Reply{Files: files} }}
 	task, _ := readerTask()
-	_, _, err := NewRunner(cluster).makeSpace(t.Context(), task)
+	_, _, err := NewRunner(cluster).makeSpace(t.Context(), task, protocol.Fit{NeededBytes: 1}, true)
 	if err != nil || len(cluster.tried) != len(files) || cluster.tried[candidatesMax] != 1 {
 		t.Errorf("got %v after trying %d of %d files", err, len(cluster.tried), len(files))
 	}
 }
 
-func TestASampleOutlastsASlowScan(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		runner := NewRunner(&fullCluster{page: func(after uint64) protocol.Reply {
-			time.Sleep(time.Minute)
-			if after < 10 {
-				return protocol.Reply{Next: after + 1}
+func TestARestoreTriesOnlyReleasesThatHelp(t *testing.T) {
+	files := []protocol.File{{Inode: 1, SizeBytes: 10}, {Inode: 2, SizeBytes: 20, Open: true},
+		{Inode: 3, SizeBytes: 10},
+		{Inode: 4, SizeBytes: 99, Elsewhere: true}, {Inode: 5, SizeBytes: 99, FreesLater: true}, {Inode: 6, SizeBytes: 99}}
+	for _, each := range []struct {
+		neededBytes int64
+		tried       int
+		hasSpared   bool
+	}{{30, 1, true}, {60, 2, true}, {90, 1, true}, {120, 0, true}, {121, 0, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			files[2].UsedSeconds = time.Now().Unix()
+			cluster := &fullCluster{tried: map[uint64]int{}, page: func(uint64) protocol.Reply { return protocol.Reply{Files: files} }}
+			runner := NewRunner(cluster)
+			runner.space.refused.add(files[5], time.Now())
+			task, _ := readerTask()
+			_, hasSpared, err := runner.makeSpace(t.Context(), task, protocol.Fit{NeededBytes: each.neededBytes}, true)
+			if err != nil || len(cluster.tried) != each.tried || hasSpared != each.hasSpared {
+				t.Errorf("%+v: got %v and %v after trying %v", each, hasSpared, err, cluster.tried)
 			}
-			return protocol.Reply{Files: []protocol.File{{Origin: protocol.Origin{Key: "late", ETag: "etag"}}}}
-		}})
-		task, _ := readerTask()
-		if sample, err := runner.sampleOrigins(t.Context(), task); err != nil || len(sample) != 1 || task.Snapshot().Objects == 0 {
-			t.Errorf("got %v and %v, with the progress %v", sample, err, task.Snapshot())
-		}
-	})
+		})
+	}
+}
+
+func TestARefusalEndsWithItsPauseOrItsOrigin(t *testing.T) {
+	var refused refusals
+	file, now := protocol.File{Inode: 1}, time.Now()
+	refused.add(file, now)
+	refused.add(file, now)
+	if !refused.has(file, now.Add(refusalPauseLeast)) || refused.has(file, now.Add(2*refusalPauseLeast)) {
+		t.Error("the second pause is not twice as long")
+	}
+	if file.Origin.Version = "new"; refused.has(file, now) {
+		t.Error("an exported file is still refused")
+	}
 }

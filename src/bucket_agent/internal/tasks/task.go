@@ -27,6 +27,9 @@ type Runner struct {
 	cluster protocol.Cluster
 	space   spaceState
 	status  sharedStatus
+	stores  storeChecks
+	probed  lastProbe
+	fills   fillBatches
 }
 
 func NewRunner(cluster protocol.Cluster) *Runner {
@@ -119,6 +122,9 @@ func (r *Runner) Run(ctx context.Context, t *Task) error {
 	if bucket == nil {
 		return fmt.Errorf("bucket %s: %w", t.Bucket, errElsewhere)
 	}
+	if problem, standsBy := r.StoreProblem(bucket); standsBy {
+		return fmt.Errorf("%s: %w", problem, errElsewhere)
+	}
 	switch t.Kind {
 	case protocol.Restore:
 		return r.restore(ctx, t, bucket)
@@ -152,13 +158,17 @@ func described(bucket *store.Bucket, key string, err error) error {
 
 // scan passes each page of the bucket's files on all MDTs to `visit`.
 func (r *Runner) scan(ctx context.Context, bucket, lists string, visit func([]protocol.File)) error {
+	return r.scanPool(ctx, bucket, lists, "", visit)
+}
+
+func (r *Runner) scanPool(ctx context.Context, bucket, lists, pool string, visit func([]protocol.File)) error {
 	status, err := protocol.FetchStatus(r.cluster)
 	if err != nil {
 		return err
 	}
 	for _, mdt := range status.Status.MDTs {
 		for after := uint64(0); ; {
-			page, err := r.cluster.Call(protocol.MDT(mdt), protocol.Request{Scan: &protocol.Scan{Bucket: bucket, After: after, Lists: lists}})
+			page, err := r.cluster.Call(protocol.MDT(mdt), protocol.Request{Scan: &protocol.Scan{Bucket: bucket, After: after, Lists: lists, Pool: pool}})
 			if err == nil {
 				err = context.Cause(ctx)
 			}
@@ -172,19 +182,4 @@ func (r *Runner) scan(ctx context.Context, bucket, lists string, visit func([]pr
 		}
 	}
 	return nil
-}
-
-// isAtKey says whether the file has the path of that key below the directory.
-func (r *Runner) isAtKey(inode, directory uint64, key string) (bool, error) {
-	for name := range strings.SplitSeq(key, "/") {
-		found, err := r.cluster.Lookup(directory, name)
-		if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ESTALE) {
-			return false, nil
-		}
-		if err != nil {
-			return false, err
-		}
-		directory = found.Inode
-	}
-	return directory == inode, nil
 }

@@ -133,6 +133,22 @@ std::vector<ReadPiece> FileReads::planRead(const InodePtr& inode, const Layout& 
   return pieces;
 }
 
+// An arrived range has no holes, so whatever is missing is an error.
+void FileReads::readArrived(const InodePtr& inode, const ArrivedData& arrived, uint64_t offset,
+                            std::span<std::byte> into, Answer<Done> answer,
+                            const TransferPtr& transfer) {
+  if (!beginTransfer(transfer)) return answer(Errno(EINTR));
+  const size_t onMdt = striping::bytesOnMdt(*arrived.layout, {offset, into.size()});
+  const auto there = partOf(arrived.dataOnMdt, {offset, onMdt});
+  std::ranges::copy(std::as_bytes(std::span(there)), into.begin());
+  auto pieces = planRead(inode, *arrived.layout, offset + onMdt, into.subspan(onMdt));
+  size_t covered = there.size();
+  for (const auto& piece : pieces) covered += piece.mustExist ? piece.data.size() : 0;
+  if (covered != into.size()) return answer(Errno(EIO));
+  if (pieces.empty()) return answer(Done{});
+  io_.data.read(std::move(pieces), std::move(answer), unwantedOf(transfer));
+}
+
 void FileReads::withdraw(const InodePtr& inode, Transfer& transfer) {
   if (!transfer.withdraw()) return io_.data.withdraw();
   inode->access->withdraw(&transfer);

@@ -24,6 +24,9 @@ class FileReads final : public DataSource {
   // It fails with kFileIsReleased before the transfer begins, so no prefetcher starts a restore.
   void read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
             TransferPtr transfer = {}) override;
+  // Fills all of `into`, whose range has arrived, from the unnamed file of a restore.
+  void readArrived(const InodePtr& inode, const ArrivedData& arrived, uint64_t offset,
+                   std::span<std::byte> into, Answer<Done> answer, const TransferPtr& transfer);
   // The caller has stopped waiting. If no request was sent yet, there may be no answer.
   void withdraw(const InodePtr& inode, Transfer& transfer);
   // Call it before the kernel fills its page cache from a file that other clients may write. True:

@@ -12,6 +12,8 @@ namespace {
 constexpr std::chrono::seconds kLongRestore{10};
 // Between the starts of two requests for a file, in case the MDS replies without waiting.
 constexpr std::chrono::milliseconds kRestoreRequestSpacing{250};
+// Agents share whole blocks of this size.
+constexpr uint64_t kArrivalBlockBytes = kMiB;
 
 // The MDS's queue is full, or no agent has the bucket now.
 bool isRestoreDelayed(int error) {
@@ -25,17 +27,28 @@ int restoreErrorForCaller(int error) {
 }  // namespace
 
 void FileRestores::wait(const InodePtr& inode, std::function<bool()> isUnwanted,
-                        Answer<Done> answer) {
+                        Answer<Done> answer, std::optional<uint64_t> offsetBytes) {
+  if (offsetBytes) *offsetBytes -= *offsetBytes % kArrivalBlockBytes;
+  add(inode, {inode->id, offsetBytes}, {std::move(isUnwanted), std::move(answer)});
+}
+
+void FileRestores::watch(const InodePtr& inode, std::function<bool()> isUnwanted,
+                         Answer<Done> answer) {
+  add(inode, {inode->id, std::nullopt},
+      {std::move(isUnwanted), std::move(answer), /*timesOut=*/false});
+}
+
+void FileRestores::add(const InodePtr& inode, const Key& key, Waiting waiting) {
   MutexLock lock(mutex_);
-  if (isStopped_ || isUnwanted()) {
+  if (isStopped_ || waiting.isUnwanted()) {
     const Errno error(isStopped_ ? ESHUTDOWN : EINTR);
     lock.unlock();
-    return answer(error);
+    return waiting.answer(error);
   }
-  const auto [entry, isNew] = files_.try_emplace(inode->id, File{inode, {}});
-  entry->second.waiting.push_back({std::move(isUnwanted), std::move(answer)});
+  const auto [entry, isNew] = files_.try_emplace(key, File{inode, {}});
+  entry->second.waiting.push_back(std::move(waiting));
   if (!isNew) return;
-  queued_.push_back(inode->id);
+  queued_.push_back(key);
   lock.unlock();
   sendQueued();
 }
@@ -44,7 +57,8 @@ void FileRestores::dropUnwanted(InodeId id) {
   Endings endings;
   {
     const MutexLock lock(mutex_);
-    if (const auto entry = files_.find(id); entry != files_.end())
+    for (auto entry = files_.lower_bound({id, std::nullopt});
+         entry != files_.end() && entry->first.first == id; ++entry)
       takeUnwanted(entry->second, endings);
   }
   end(std::move(endings));
@@ -56,7 +70,7 @@ void FileRestores::stop() {
   queued_.clear();
   auto files = std::exchange(files_, {});
   lock.unlock();
-  for (auto& [id, file] : files)
+  for (auto& [key, file] : files)
     for (auto& each : file.waiting) each.answer(Errno(ESHUTDOWN));
 }
 
@@ -70,22 +84,23 @@ void FileRestores::sendQueued() {
       files_.erase(entry);
       continue;
     }
-    const InodeId id = entry->first;
+    const Key key = entry->first;
     const uint64_t task = entry->second.task;
     ++inFlight_;
     lock.unlock();
-    requestRestore(io_.mds, id, task, [this, id, sentAt = Clock::now()](const auto& reply) {
-      onReply(id, sentAt, reply);
-    });
+    requestRestore(
+        io_.mds, key.first, task, key.second,
+        [this, key, sentAt = Clock::now()](const auto& reply) { onReply(key, sentAt, reply); });
   }
 }
 
-void FileRestores::onReply(InodeId id, Clock::time_point sentAt,
+void FileRestores::onReply(const Key& key, Clock::time_point sentAt,
                            const Result<RestoreReply>& reply) {
-  const int error = reply ? reply->error : reply.error().code();
+  int error = reply ? reply->error : reply.error().code();
+  if (reply && reply->arrived) error = 0;
   Endings endings;
   MutexLock lock(mutex_);
-  const auto entry = files_.find(id);
+  const auto entry = files_.find(key);
   if (entry == files_.end()) return;  // after stop()
   takeUnwanted(entry->second, endings);
   if (reply && isRestoreDelayed(error)) {
@@ -93,30 +108,39 @@ void FileRestores::onReply(InodeId id, Clock::time_point sentAt,
     lock.unlock();
     end(std::move(endings));
     return io_.alarms.after(sentAt + kRestoreRequestSpacing - Clock::now(),
-                            [this, id] { requeue(id); });
+                            [this, key] { requeue(key); });
   }
   File file = std::move(files_.extract(entry).mapped());
   --inFlight_;
   if (error != 0 && error != ESHUTDOWN) {
     const bool isExplained = reply && !reply->message.empty();
-    log(fmt::format("inode {:#x}: cannot restore its data from the bucket: {}", id.value,
+    log(fmt::format("inode {:#x}: cannot restore its data from the bucket: {}", key.first.value,
                     isExplained ? reply->message : std::generic_category().message(error)));
   }
   lock.unlock();
-  if (error == 0) io_.inodes.takeLayout(*file.inode, *reply);
+  if (error == 0) take(*file.inode, *reply);
   for (auto& each : file.waiting)
     endings.emplace_back(std::move(each.answer), restoreErrorForCaller(error));
   sendQueued();
   end(std::move(endings));
 }
 
+void FileRestores::take(Inode& inode, const RestoreReply& reply) {
+  if (!reply.arrived)
+    io_.inodes.takeLayout(inode, reply);
+  else if (reply.arrivedGrant != 0)
+    io_.inodes.grants()->add(reply.arrived->layout->source, reply.arrivedGrant);
+  const MutexLock lock(inode.mutex);
+  inode.arrived = reply.arrived;
+}
+
 // It goes to the back, so that an unreachable bucket cannot starve the files of another.
-void FileRestores::requeue(InodeId id) {
+void FileRestores::requeue(const Key& key) {
   {
     const MutexLock lock(mutex_);
     if (isStopped_) return;
     --inFlight_;
-    queued_.push_back(id);
+    queued_.push_back(key);
   }
   sendQueued();
 }
@@ -125,12 +149,11 @@ void FileRestores::noteDelay(File& file, const RestoreReply& reply, Endings& end
   if (reply.task != 0) file.task = reply.task;
   const auto now = Clock::now();
   const bool hasObstacle = !reply.message.empty();
-  size_t timedOut = 0;  // the oldest ones
-  if (timeout_ && hasObstacle)
-    for (; timedOut < file.waiting.size() && now - file.waiting[timedOut].since >= *timeout_;
-         ++timedOut)
-      endings.emplace_back(std::move(file.waiting[timedOut].answer), EIO);
-  file.waiting.erase(file.waiting.begin(), file.waiting.begin() + static_cast<ptrdiff_t>(timedOut));
+  for (auto& each : file.waiting)
+    if (timeout_ && hasObstacle && each.timesOut && now - each.since >= *timeout_)
+      endings.emplace_back(std::exchange(each.answer, nullptr), EIO);
+  const auto timedOut =
+      std::erase_if(file.waiting, [](const Waiting& each) { return !each.answer; });
   const bool isLong = timedOut != 0 || now - file.since >= kLongRestore;
   if (!isLong || !hasObstacle || std::exchange(file.isLogged, true)) return;
   log(fmt::format("inode {:#x}: still waiting for its data from the bucket: {}",

@@ -11,6 +11,8 @@
 #include "mds/readers/readers.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/buckets/imports.h"
+#include "mds/state/namespace/buckets/key_index.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/namespace.h"
 #include "striping/layout.h"
@@ -22,6 +24,7 @@ constexpr size_t kLinkSourceBytesMax = 2 * kKiB;
 // Keeps a command far below kCommandBytesMax. After a failover, each session that has not resumed
 // yet holds every file.
 constexpr size_t kHoldersPerImportMax = 4096;
+constexpr size_t kRemovalParentsMax = 1024, kVersionsPerCommandMax = 128;
 
 BucketLink decodeLinkRequest(rpc::bucket::Link::Reader in) {
   return {.bucket = std::string(text(in.getBucket())),
@@ -30,7 +33,8 @@ BucketLink decodeLinkRequest(rpc::bucket::Link::Reader in) {
           .versioned = in.getVersioned(),
           .refreshedSeconds = in.getRefreshedSeconds(),
           .conflicts = in.getConflicts(),
-          .skipped = in.getSkipped()};
+          .skipped = in.getSkipped(),
+          .endpoint = std::string(text(in.getEndpoint()).substr(0, kLinkSourceBytesMax))};
 }
 
 Layout layoutForImports(const View& view, InodeId directory, std::string_view ofRoot) {
@@ -41,12 +45,12 @@ Layout layoutForImports(const View& view, InodeId directory, std::string_view of
 }
 
 // The primary name of a file, if it may be removed.
-Result<UnlinkOp> planRemoval(const View& view, InodeId inode, const Origin& origin,
-                             bool onlyReleased) {
+Result<UnlinkOp> planRemoval(const View& view, InodeId inode, const RemoveImportedOp& op) {
   const auto file = findInode(view, inode);
   if (!file || file->attributes.links == 0) return Errno(ENOENT);
-  if (auto allowed = mayRemoveImported(view, *file, origin, onlyReleased); !allowed)
+  if (auto allowed = mayRemoveImported(view, *file, op.origin, op.onlyReleased); !allowed)
     return allowed.error();
+  if (auto allowed = checkRemovalGuards(view, *file, op); !allowed) return allowed.error();
   const auto entry = entryAt(view, {file->parent, EntryPlace::fromCookie(file->place)});
   if (!entry) return Errno(EXDEV);
   return UnlinkOp{file->parent, std::string(parseEntryKey(entry->key).name)};
@@ -78,6 +82,38 @@ kj::Promise<std::vector<int>> runImports(PolicyParts parts, std::vector<ImportOp
   co_return errors;
 }
 
+kj::Promise<int> runVersionUpdates(PolicyParts parts, UpdateVersionsOp all, SessionId session) {
+  while (!all.files.empty()) {
+    UpdateVersionsOp op;
+    for (; !all.files.empty() && op.files.size() < kVersionsPerCommandMax; all.files.pop_back())
+      op.files.push_back(std::move(all.files.back()));
+    const auto outcome = co_await parts.commands.run(std::move(op), session);
+    if (outcome.error != 0) co_return outcome.error;
+  }
+  co_return 0;
+}
+
+// An update without a change enters a kept file from a lower feature level into the index of keys.
+UpdateVersionsOp planIndexing(const View& view, const OriginPage& page) {
+  UpdateVersionsOp op;
+  if (!hasSafeBuckets(view)) return op;
+  for (const auto& file : page.files) {
+    const auto& origin = file.record->origin;
+    if (file.record->isKept() && !origin.version.empty() && !isFileOfKey(view, file.inode, origin))
+      op.files.push_back({file.inode, origin, origin.version});
+  }
+  return op;
+}
+
+// Those that still have an origin.
+std::vector<BucketFile> findFilesAgain(const View& view, const std::vector<InodeId>& inodes) {
+  std::vector<BucketFile> files;
+  for (const InodeId inode : inodes)
+    if (auto file = findBucketFile(view, inode); file && file->record)
+      files.push_back(*std::move(file));
+  return files;
+}
+
 }  // namespace
 
 kj::Promise<int> BucketNames::serve(SessionId session, InodeId inode, Request::Reader request,
@@ -87,6 +123,7 @@ kj::Promise<int> BucketNames::serve(SessionId session, InodeId inode, Request::R
     case Request::REFRESHED: {
       auto link = decodeLinkRequest(request.isLink() ? request.getLink() : request.getRefreshed());
       if (link.directory == kNoInode) return EINVAL;
+      if (!hasSafeBuckets(*parts_.store.snapshot())) link.endpoint.clear();
       return storeLink({.link = std::move(link), .mustExist = request.isRefreshed()}, reply);
     }
     case Request::UNLINK:
@@ -100,8 +137,11 @@ kj::Promise<int> BucketNames::serve(SessionId session, InodeId inode, Request::R
     case Request::IMPORT_FILES:
       return importFiles(session, inode, request.getImportFiles(), reply);
     case Request::REMOVE:
-      return remove(session, inode, decodeBucketOrigin(request.getRemove().getOrigin()),
-                    request.getRemove().getOnlyReleased());
+      return remove(session, inode, request.getRemove());
+    case Request::OVERWRITE:
+      return overwrite(request.getOverwrite(), reply);
+    case Request::ADOPT:
+      return adopt(session, inode, request.getAdopt());
     default:
       return EINVAL;
   }
@@ -126,9 +166,15 @@ kj::Promise<int> BucketNames::scan(std::string bucket, InodeId after, rpc::bucke
     encode(found.origins, list, reply);
     co_return 0;
   }
-  const auto read = [bucket, after](const View& view) { return scanOrigins(view, bucket, after); };
-  const auto page = co_await parts_.readers.scan(read);
-  encode(page, list, reply);
+  const auto read = [bucket, after](const View& view) {
+    auto page = scanOrigins(view, bucket, after);
+    auto unindexed = planIndexing(view, page);
+    return std::pair(std::move(page), std::move(unindexed));
+  };
+  auto found = co_await parts_.readers.scan(read);
+  // After a failure, the next scan tries again.
+  co_await runVersionUpdates(parts_, std::move(found.second), kMdsItself);
+  encode(found.first, list, reply);
   co_return 0;
 }
 
@@ -142,11 +188,7 @@ kj::Promise<int> BucketNames::forget(std::string bucket, InodeId after, Reply::B
     const auto outcome = co_await parts_.commands.run(op);
     if (outcome.error != 0) co_return outcome.error;
   }
-  page.files.clear();
-  const auto view = parts_.store.snapshot();
-  for (const InodeId inode : op.files)
-    if (auto file = findBucketFile(*view, inode); file && file->record)
-      page.files.push_back(*std::move(file));
+  page.files = findFilesAgain(*parts_.store.snapshot(), op.files);
   encode(page, rpc::bucket::ScanList::ALL, reply);
   co_return 0;
 }
@@ -189,6 +231,8 @@ kj::Promise<int> BucketNames::importFiles(SessionId session, InodeId directory,
     for (size_t i = 0; i < errors.size(); ++i)
       if (errors[i] != 0) plan->outcomes[plan->entries[i]] = {.error = errors[i]};
   }
+  const int error = co_await runVersionUpdates(parts_, std::move(plan->updates), session);
+  if (error != 0) co_return error;
   auto outcomes = reply.initOutcomes(plan->outcomes.size());
   for (size_t i = 0; i < plan->outcomes.size(); ++i) {
     outcomes[i].setKind(plan->outcomes[i].kind);
@@ -201,10 +245,15 @@ kj::Promise<int> BucketNames::importFiles(SessionId session, InodeId directory,
 }
 
 // Each round removes one name.
-kj::Promise<int> BucketNames::remove(SessionId session, InodeId file, Origin origin,
-                                     bool onlyReleased) {
+kj::Promise<int> BucketNames::remove(SessionId session, InodeId file,
+                                     Request::Remove::Reader request) {
+  if (request.getParents().size() > kRemovalParentsMax) co_return E2BIG;
+  RemoveImportedOp wanted{.origin = decodeBucketOrigin(request.getOrigin()),
+                          .onlyReleased = request.getOnlyReleased(),
+                          .within = {request.getWithin()}};
+  for (const uint64_t parent : request.getParents()) wanted.parents.push_back({parent});
   for (;;) {
-    auto unlink = planRemoval(*parts_.store.snapshot(), file, origin, onlyReleased);
+    auto unlink = planRemoval(*parts_.store.snapshot(), file, wanted);
     if (!unlink) co_return unlink.error() == Errno(ENOENT) ? 0 : unlink.error().code();
     const InodeId directory = unlink->parent;
     auto hold = names_.hold();
@@ -216,11 +265,54 @@ kj::Promise<int> BucketNames::remove(SessionId session, InodeId file, Origin ori
     const auto named = lookup(*parts_.store.snapshot(), directory, unlink->name);
     if (!named || named->attributes.inode != file) co_return ESTALE;
     addHolders(file, hold, unlink->holders);
-    RemoveImportedOp op{*std::move(unlink), origin, onlyReleased};
+    auto op = wanted;
+    op.unlink = *std::move(unlink);
+    if (!hasSafeBuckets(*parts_.store.snapshot())) op.within = kNoInode;
     const auto outcome = co_await parts_.commands.run(std::move(op), session);
     if (outcome.error != 0) co_return outcome.error;
     parts_.reaper.kick();
   }
+}
+
+kj::Promise<int> BucketNames::overwrite(Request::Overwrite::Reader request, Reply::Builder reply) {
+  if (!hasSafeBuckets(*parts_.store.snapshot())) co_return EOPNOTSUPP;
+  PinOriginsOp op{.origin = decodeBucketOrigin(request.getOrigin())};
+  if (!isValid(op.origin)) co_return EINVAL;
+  const auto read = [origin = op.origin, id = request.getExportId(), pins = request.getPins(),
+                     after = InodeId{request.getAfter()}](const View& view) {
+    return std::pair(isOwnExport(view, origin, id),
+                     pins ? scanVersion(view, origin, after) : OriginPage{});
+  };
+  auto found = co_await parts_.readers.scan(read);
+  reply.setOwn(found.first);
+  auto& page = found.second;
+  for (const auto& file : page.files) {
+    const bool neverHadData = file.sealed && file.released && !file.record->isKept();
+    if (file.inode.value != request.getExcept() && (!neverHadData || request.getPinsSnapshots()))
+      op.files.push_back(file.inode);
+  }
+  if (!op.files.empty()) {
+    const auto outcome = co_await parts_.commands.run(op);
+    if (outcome.error != 0) co_return outcome.error;
+  }
+  page.files = findFilesAgain(*parts_.store.snapshot(), op.files);
+  encode(page, rpc::bucket::ScanList::RELEASED, reply);
+  co_return 0;
+}
+
+kj::Promise<int> BucketNames::adopt(SessionId session, InodeId file,
+                                    Request::Adopt::Reader request) {
+  if (!hasSafeBuckets(*parts_.store.snapshot())) co_return EOPNOTSUPP;
+  AdoptOp op{.inode = file,
+             .origin = decodeBucketOrigin(request.getOrigin()),
+             .attempt = request.getAttempt(),
+             .begins = request.getBegins(),
+             .isEqual = request.getIsEqual(),
+             .mtimeSeconds = request.getMtimeSeconds()};
+  if (!isValid(op.origin)) co_return EINVAL;
+  const auto outcome = co_await parts_.commands.run(std::move(op), session);
+  if (outcome.error == 0 && !request.getBegins()) releasable.noteData(file);
+  co_return outcome.error;
 }
 
 bool BucketNames::mayChange(InodeId directory, Outdated outdated, LeaseService::Claim& claim) {

@@ -1,5 +1,5 @@
 // Serves the requests of buckets.capnp that list or change links and names: link, refreshed,
-// unlink, scan, forget, importFiles and remove. Owned by the MDS event loop.
+// unlink, scan, forget, importFiles, remove, overwrite and adopt. Owned by the MDS event loop.
 #pragma once
 
 #include <kj/async.h>
@@ -37,7 +37,9 @@ class BucketNames {
   kj::Promise<int> forget(std::string bucket, InodeId after, Reply::Builder reply);
   kj::Promise<int> importFiles(SessionId session, InodeId directory,
                                Request::ImportFiles::Reader request, Reply::Builder reply);
-  kj::Promise<int> remove(SessionId session, InodeId file, Origin origin, bool onlyReleased);
+  kj::Promise<int> remove(SessionId session, InodeId file, Request::Remove::Reader request);
+  kj::Promise<int> overwrite(Request::Overwrite::Reader request, Reply::Builder reply);
+  kj::Promise<int> adopt(SessionId session, InodeId file, Request::Adopt::Reader request);
 
   // False: a client caches some of it, or a hold or a cross-MDT transaction has the directory.
   bool mayChange(InodeId directory, Outdated outdated, LeaseService::Claim& claim);

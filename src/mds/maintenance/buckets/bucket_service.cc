@@ -10,9 +10,11 @@
 #include "mds/base/roles.h"
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/maintenance/buckets/file_checks.h"
+#include "mds/maintenance/tiers/tier_service.h"
 #include "mds/readers/readers.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/state/namespace/buckets/imports.h"
+#include "mds/state/namespace/buckets/origins.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bucket/bucket_message.h"
 
@@ -53,7 +55,10 @@ BucketService::BucketService(const PolicyParts& parts, NamesInFlight& names,
       transfers(parts, tiers, tasks, statistics.buckets),
       parts_(parts),
       statistics_(statistics),
-      names_(parts, names, promised) {}
+      eviction_(parts, tiers),
+      names_(parts, names, promised) {
+  tiers.onReportedRead([this](InodeId file) { tasks.noteReportedRead(file); });
+}
 
 bool BucketService::isActive() const {
   return featureLevels(*parts_.store.snapshot()).level >= kLevelBuckets;
@@ -112,6 +117,7 @@ kj::Promise<int> BucketService::admit(std::shared_ptr<Exchange> exchange, Bucket
     if (refusal.error != 0) co_return deny(*exchange, refusal);
     if (exchange->request.isState()) {
       encode(*findBucketFile(*view, exchange->inode), exchange->reply.initFile());
+      if (tasks.isAgent(session.id)) eviction_.describeFit(exchange->inode, exchange->reply);
       co_return 0;
     }
   }
@@ -126,6 +132,8 @@ kj::Promise<int> BucketService::administer(std::shared_ptr<Exchange> exchange) {
   if (!isIntactRequest(request)) co_return EINVAL;
   if (request.isTake()) co_return co_await tasks.take(session, request.getTake(), reply);
   if (request.isReport()) co_return tasks.report(session->id, request.getReport(), reply);
+  if (request.isShareFill())
+    co_return co_await tasks.shareFill(session->id, exchange->inode, request.getShareFill(), reply);
   if (request.isStatus()) {
     describe(reply);
     co_return 0;
@@ -172,13 +180,18 @@ kj::Promise<int> BucketService::change(std::shared_ptr<Exchange> exchange) {
   if (request.isBeginFill()) {
     KJ_REQUIRE(!session->isIdle(), "an idle session must renew its lease first");
     done = transfers.beginFill(session, inode, decodeBucketOrigin(request.getBeginFill()), reply);
+  } else if (request.isBeginFills()) {
+    done = transfers.beginFills(session, request.getBeginFills(), reply);
+  } else if (request.isEndFills()) {
+    done = transfers.endFills(session, request.getEndFills(), reply);
   } else if (request.isCommitFill()) {
     const auto in = request.getCommitFill();
     CommitFillOp op{inode, {in.getFill()}, decodeBucketOrigin(in.getOrigin())};
     done = isValid(op.origin) ? transfers.commitFill(session->id, std::move(op), reply) : EINVAL;
   } else if (request.isCommitRelease()) {
     ReleaseDataOp op{inode, decodeBucketOrigin(request.getCommitRelease())};
-    done = transfers.commitRelease(session->id, std::move(op), reply);
+    op.isCurrent = request.getIsCurrent() && hasSafeBuckets(*parts_.store.snapshot());
+    done = transfers.commitRelease(session->id, request.getSparesOpen(), std::move(op), reply);
   } else if (request.isBeginExport()) {
     const auto in = request.getBeginExport();
     BeginExportOp op{inode, std::string(text(in.getBucket())), std::string(text(in.getKey()))};
@@ -193,8 +206,15 @@ kj::Promise<int> BucketService::change(std::shared_ptr<Exchange> exchange) {
     done = names_.serve(session->id, inode, request, reply);
   }
   const int error = co_await done;
+  if (request.isLink() || request.isUnlink()) eviction_.linksChanged();
+  if (request.isScan() && request.getScan().getLists() == rpc::bucket::ScanList::RELEASABLE) {
+    const std::string pool(text(request.getScan().getPool()));
+    co_await eviction_.describe(pool, exchange->reply.getFiles());
+  }
   if (error == 0 && (request.isCommitFill() || request.isCommitExport()))
     names_.releasable.noteData(inode);
+  if (error == 0 && request.isEndFills())
+    for (const auto each : request.getEndFills()) names_.releasable.noteData({each.getInode()});
   if (error == 0 && request.isCommitRelease())
     names_.releasable.noteRelease(*parts_.store.snapshot(), inode);
   co_return error;

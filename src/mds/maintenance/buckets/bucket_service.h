@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "mds/maintenance/bucket_cache/eviction_facts.h"
 #include "mds/maintenance/buckets/bucket_names.h"
 #include "mds/maintenance/buckets/request_rights.h"
 #include "mds/maintenance/buckets/task_service.h"
@@ -48,6 +49,7 @@ class BucketService {
 
   PolicyParts parts_;
   Statistics& statistics_;
+  EvictionFacts eviction_;
   BucketNames names_;
   size_t pending_ = 0, pendingBytes_ = 0;
 };

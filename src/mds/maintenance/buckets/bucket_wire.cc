@@ -52,12 +52,14 @@ void encode(const BucketFile& file, rpc::bucket::File::Builder out) {
   encode(file.record->origin, out.initOrigin());
   out.setDirty(file.record->dirty);
   out.setExported(file.record->exported);
+  out.setKept(file.record->isKept());
 }
 
 void encode(const BucketLink& link, rpc::bucket::Link::Builder out) {
   out.setBucket(link.bucket);
   out.setDirectory(link.directory.value);
   out.setSource(link.source);
+  out.setEndpoint(link.endpoint);
   out.setVersioned(link.versioned);
   out.setRefreshedSeconds(link.refreshedSeconds);
   out.setConflicts(link.conflicts);

@@ -6,6 +6,7 @@
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
 
 namespace trainfs::mds {
 
@@ -20,6 +21,8 @@ Refusal checkReleasable(const View& view, const BucketFile& file) {
   if (file.record->dirty)
     return {EBUSY, "it has changes that are not in the bucket; export it first"};
   if (view.get(moveKey(file.inode))) return {EBUSY, "it is being moved"};
+  if (file.record->pinnedUntilSeconds > lastCommandTime(view).seconds)
+    return {EBUSY, "another file was exported over its object, so this may be the last copy"};
   if (file.sizeBytes != 0 && !isOriginSafe(*file.record, file.sealed))
     return {ENOTSUP,
             "its object has no version ID, so an overwrite in the bucket would destroy the only "

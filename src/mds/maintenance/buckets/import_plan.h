@@ -30,6 +30,7 @@ struct ImportPlan {
   std::vector<Outcome> outcomes;    // of each entry, if the command succeeds
   std::vector<ImportedFile> files;  // for the command, without their new inode numbers
   std::vector<size_t> entries;      // of each of those files
+  UpdateVersionsOp updates;         // for entries that are `unchanged`
   Outdated outdated;
 };
 Result<ImportPlan> planImport(const View& view, InodeId directory,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/buckets/key_index.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/paged_scan.h"
 
@@ -46,6 +47,19 @@ OriginPage scanOrigins(const View& view, std::string_view bucket, InodeId after)
   ScanPage limits(
       {.recordsMax = kOriginsPerPageMax, .bytesMax = kOriginPageBytesMax, .skipsCorrupt = true});
   if (!limits.read(view, originKey(after) + '\0', kOriginsPrefix, visit).empty()) page.next = last;
+  return page;
+}
+
+OriginPage scanVersion(const View& view, const Origin& origin, InodeId after) {
+  constexpr size_t kFilesPerPageMax = 128;  // each origin can take 3 KiB
+  OriginPage page;
+  const auto inodes = filesOfKey(view, origin, after, kFilesPerPageMax);
+  for (const InodeId inode : inodes) {
+    auto file = findBucketFile(view, inode);
+    if (file && file->record && mayBeSameVersion(file->record->origin, origin))
+      page.files.push_back(*std::move(file));
+  }
+  if (inodes.size() == kFilesPerPageMax) page.next = inodes.back();
   return page;
 }
 

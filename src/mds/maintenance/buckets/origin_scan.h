@@ -16,6 +16,9 @@ struct OriginPage {
 };
 OriginPage scanOrigins(const View& view, std::string_view bucket, InodeId after);
 
+// The files whose origin is that version, from kLevelSafeBuckets on.
+OriginPage scanVersion(const View& view, const Origin& origin, InodeId after);
+
 // Sets `totals`, `next`, and the `files` that `list` selects.
 void encode(const OriginPage& page, rpc::bucket::ScanList list, rpc::bucket::Reply::Builder out);
 

@@ -90,7 +90,8 @@ PrefetchPlan::Scope* PrefetchPlan::scopeFor(const Read& read, size_t depth) {
 
 void PrefetchPlan::noteRead(const Read& read, kj::TimePoint now) {
   if (read.path.size() < 2 || !isFirstRead(read.path.front(), now)) return;
-  bool isEarning = false;  // also holds for the scopes below one that earns
+  std::vector<ScopeId> earners;  // a scope with enough misses, and those below it
+  size_t reads = 0;
   for (size_t depth = std::min(read.path.size() - 1, kDepths); depth-- > 0;) {
     Scope* scope = scopeFor(read, depth);
     if (scope == nullptr) continue;
@@ -99,11 +100,17 @@ void PrefetchPlan::noteRead(const Read& read, kj::TimePoint now) {
     if (read.isMiss && missed.size() < kMissesNeeded &&
         std::ranges::count(missed, read.path[depth]) == 0)
       missed.push_back(read.path[depth]);
-    isEarning = isEarning || missed.size() == kMissesNeeded;
-    if (!isEarning) continue;
-    scope->creditPerRead = std::min(scope->creditPerRead + kCreditStep, kCreditPerReadMax);
-    scope->credit = std::min(scope->credit + scope->creditPerRead, kCreditMax);
-    if (!std::exchange(scope->isReady, true)) ready_.emplace_back(read.path[depth + 1], depth);
+    if (earners.empty() && missed.size() < kMissesNeeded) continue;
+    earners.emplace_back(read.path[depth + 1], depth);
+    reads = std::max(reads, scope->reads++);
+  }
+  size_t credit = std::min(kCreditPerReadLeast + (reads / kReadsPerStep), kCreditPerReadMax);
+  for (size_t left = earners.size(); const ScopeId& id : earners) {
+    const size_t share = credit / left--;
+    credit -= share;
+    Scope& scope = scopes_.at(id);
+    scope.credit = std::min(scope.credit + share, kCreditMax);
+    if (share > 0 && !std::exchange(scope.isReady, true)) ready_.push_back(id);
   }
 }
 

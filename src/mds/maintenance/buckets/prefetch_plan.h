@@ -45,14 +45,15 @@ struct PrefetchStep {
 PrefetchStep advancePrefetch(const View& view, PrefetchWalk walk, size_t filesMax);
 
 // Reads of different files earn credit for their directory. If they are spread over several of its
-// subdirectories, they also earn it for a directory further up. Walks spend the credit.
+// subdirectories, a directory further up gets a share of it. Walks spend the credit.
 class PrefetchPlan {
  public:
   static constexpr size_t kDepths = 3;
   // A scope begins to earn once this many of its entries have had a miss.
   static constexpr size_t kMissesNeeded = 4;
-  // Each further read earns kCreditStep files more than the one before, up to kCreditPerReadMax.
-  static constexpr size_t kCreditStep = 8, kCreditPerReadMax = 64, kCreditMax = 4096;
+  // A read earns kCreditPerReadLeast files, and one more for every kReadsPerStep reads before it.
+  static constexpr size_t kCreditPerReadLeast = 2, kReadsPerStep = 16, kCreditPerReadMax = 32;
+  static constexpr size_t kCreditMax = 4096;
   // Entries that a walk may pass over for the price of one file.
   static constexpr size_t kEntriesPerCredit = 16;
   static constexpr size_t kScopesMax = 64 << 10, kRememberedFilesMax = 128 << 10;
@@ -84,7 +85,7 @@ class PrefetchPlan {
   struct Scope {
     PrefetchWalk walk;
     std::vector<InodeId> missed;  // up to kMissesNeeded of its entries
-    size_t creditPerRead = 0, credit = 0;
+    size_t reads = 0, credit = 0;
     kj::TimePoint readAt = kj::origin<kj::TimePoint>();
     bool isReady = false;  // it is in `ready_`, or has the turn
   };

@@ -12,7 +12,7 @@
 namespace trainfs::mds {
 namespace {
 
-// A dirty file becomes clean only by an export, so the index needs no bit for it.
+// Without `cleanLayout`, a dirty file becomes clean only by an export, and needs no bit until then.
 void addIfResident(const View& view, InodeId inode, std::string_view bucket,
                    ReleasableScan::Page& page) {
   const auto stored = findInode(view, inode);
@@ -20,7 +20,7 @@ void addIfResident(const View& view, InodeId inode, std::string_view bucket,
   if (isReleased(*stored)) return;
   auto file = findBucketFile(view, inode);
   if (!file || !file->record) return page.gone.push_back(inode);  // its bucket was unlinked
-  if (file->record->dirty || file->sizeBytes == 0) return;
+  if ((file->record->dirty && file->record->cleanLayout == 0) || file->sizeBytes == 0) return;
   page.resident.push_back(inode);
   if (file->record->origin.bucket == bucket) page.origins.files.push_back(*std::move(file));
 }

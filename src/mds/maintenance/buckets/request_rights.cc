@@ -71,9 +71,12 @@ std::optional<std::string> describeForAudit(InodeId inode, rpc::bucket::Request:
     case Request::REFRESHED:
     case Request::REMOVE:
     case Request::COMMIT_FILL:
+    case Request::END_FILLS:
     case Request::COMMIT_RELEASE:
     case Request::BEGIN_EXPORT:
     case Request::COMMIT_EXPORT:
+    case Request::OVERWRITE:
+    case Request::ADOPT:
       if (isFromAgent) return std::nullopt;
       break;
     default:

@@ -8,6 +8,7 @@
 #include "mds/maintenance/buckets/file_checks.h"
 #include "mds/maintenance/buckets/task_service.h"
 #include "mds/readers/readers.h"
+#include "mds/state/namespace/inodes.h"
 #include "trainfs/protocol/bucket/bucket_message.h"
 
 namespace trainfs::mds {
@@ -37,6 +38,7 @@ std::string encodeTaskProgress(rpc::bucket::Progress::Reader in) {
   out.setConflicts(in.getConflicts());
   out.setSkipped(in.getSkipped());
   out.setSource(agentText(in.getSource()));
+  out.setEndpoint(agentText(in.getEndpoint()));
   out.setVersioned(in.getVersioned());
   out.setExports(in.getExports());
   auto notes = out.initNotes(std::min<size_t>(in.getNotes().size(), kTaskNotesMax));
@@ -112,6 +114,7 @@ void TaskService::encodeTasks(const std::vector<TaskQueue::Assignment>& tasks,
     out[i].setKind(static_cast<rpc::bucket::TaskKind>(task->subject.kind));
     out[i].setUrgency(static_cast<rpc::bucket::Urgency>(task->urgency));
     out[i].setBucket(task->subject.bucket);
+    out[i].setForced(task->subject.isForced);
     if (file) encode(*file, out[i].initFile());
   }
 }
@@ -142,6 +145,39 @@ int TaskService::report(SessionId session, capnp::List<rpc::bucket::Report>::Rea
   dispatchSoon();
   reply.setUnknown(kj::arrayPtr(std::as_const(unknown).data(), unknown.size()));
   return 0;
+}
+
+kj::Promise<int> TaskService::shareFill(SessionId session, InodeId inode,
+                                        Request::ShareFill::Reader request, Reply::Builder reply) {
+  SharedFill shared{{request.getFill()}, decodeBucketOrigin(request.getOrigin()), {}};
+  const auto numbers = request.getRanges();
+  if (numbers.size() % 2 != 0 || numbers.size() / 2 > rpc::bucket::SHARED_RANGES_MAX)
+    co_return EINVAL;
+  for (uint64_t i = 0, end = 0; i < numbers.size(); i += 2) {
+    const FileRange range{numbers[i], numbers[i + 1]};
+    if (range.offsetBytes < end || std::max(range.offsetBytes, range.lengthBytes) > kFileBytesMax)
+      co_return EINVAL;
+    end = shared.ranges.emplace_back(range).endBytes();
+  }
+  if (!shared.ranges.empty() &&
+      !related(*parts_.store.snapshot(), Relation::kOrphan, session, shared.fill))
+    co_return ESTALE;
+  // After a truncation its readers need not wait any longer, and the download is useless.
+  if (const auto record = findInode(*parts_.store.snapshot(), inode);
+      !record || !isReleased(*record)) {
+    queue_.finish({TaskQueue::Kind::kRestore, inode, {}}, {}, now());
+    co_return ESTALE;
+  }
+  const auto file = early_.of(inode);
+  file->share(std::move(shared));
+  const auto wait = std::min(request.getWaitMilliseconds(), rpc::bucket::WAIT_MILLISECONDS_MAX);
+  if (wait != 0 && file->wanted().empty()) {
+    const auto deadline = parts_.timer.now() + wait * kj::MILLISECONDS;
+    co_await awaitEnd(session, /*task=*/0, deadline).exclusiveJoin(file->awaitReader());
+  }
+  const auto wanted = file->wanted();
+  reply.setWanted(kj::arrayPtr(wanted.data(), wanted.size()));
+  co_return 0;
 }
 
 // The tasks of requests that arrive together leave in one reply.
@@ -230,6 +266,10 @@ void TaskService::describe(rpc::bucket::Status::Builder status) const {
     queues[i].setLastFailure(bucket.lastFailure);
     queues[i].setLastFailureSeconds(parts_.choices.clock().now().seconds -
                                     (bucket.sinceLastFailure / kj::SECONDS));
+    if (bucket.lastCorruption.empty()) continue;
+    queues[i].setLastCorruption(bucket.lastCorruption);
+    queues[i].setLastCorruptionSeconds(parts_.choices.clock().now().seconds -
+                                       (bucket.sinceLastCorruption / kj::SECONDS));
   }
 }
 

@@ -91,9 +91,13 @@ Result<TaskQueue::TaskId> TaskQueue::submit(const Subject& subject, Urgency urge
   if (urgency == Urgency::kReader)
     task->bucket->blocked.try_emplace(task->key, Blocked{now, now}).first->second.askedAt = now;
   const bool mayMissChanges = subject.kind == Kind::kExport || subject.kind == Kind::kRefresh;
-  if (!mayMissChanges || task->state != State::kRunning) return task->id;
-  if (task->details->successor == 0) task->details->successor = nextId_++;
-  return task->details->successor;
+  TaskId id = task->id;
+  if ((mayMissChanges || subject.isForced) && task->state == State::kRunning) {
+    if (task->details->successor == 0) task->details->successor = nextId_++;
+    id = task->details->successor;
+  }
+  if (subject.isForced) task->bucket->forced[subject.kind] = id;
+  return id;
 }
 
 std::optional<TaskQueue::Standing> TaskQueue::find(const Subject& subject, TaskId id) const {
@@ -213,6 +217,7 @@ void TaskQueue::assignLine(Bucket& bucket, Rank rank, Assignments& given, kj::Ti
     chosen.agent->unreceived.push_back(details.run);
     const InodeId file = isForFile(task->key.kind) ? InodeId{task->key.number} : kNoInode;
     given[chosen.id].push_back({details.run, {task->key.kind, file, bucket.name}, task->urgency});
+    given[chosen.id].back().subject.isForced = bucket.forced[task->key.kind] == task->id;
   }
 }
 
@@ -281,6 +286,10 @@ void TaskQueue::endReported(Position task, Report report, kj::TimePoint now) {
     ++task->bucket->failures;
     task->bucket->lastFailure = report.message;
     task->bucket->failedAt = now;
+  }
+  if (report.error == EBADMSG) {
+    task->bucket->lastCorruption = report.message;
+    task->bucket->corruptedAt = now;
   }
   Standing standing{.error = report.error,
                     .message = std::move(report.message),
@@ -416,7 +425,9 @@ std::vector<TaskQueue::BucketSummary> TaskQueue::buckets(kj::TimePoint now) cons
                           .blockedFiles = bucket.blocked.size(),
                           .failures = bucket.failures,
                           .lastFailure = bucket.lastFailure,
-                          .sinceLastFailure = now - bucket.failedAt};
+                          .sinceLastFailure = now - bucket.failedAt,
+                          .lastCorruption = bucket.lastCorruption,
+                          .sinceLastCorruption = now - bucket.corruptedAt};
     for (const auto& [key, blocked] : bucket.blocked)
       summary.longestWait = std::max(summary.longestWait, now - blocked.since);
     all.push_back(std::move(summary));

@@ -60,8 +60,9 @@ class TaskQueue {
 
   struct Subject {
     Kind kind = Kind::kRestore;
-    InodeId file;        // none for the kinds that concern a whole bucket
-    std::string bucket;  // empty: any agent takes it
+    InodeId file;           // none for the kinds that concern a whole bucket
+    std::string bucket;     // empty: any agent takes it
+    bool isForced = false;  // only for a whole bucket; it does not distinguish tasks
   };
   struct Standing {
     bool hasEnded = false;
@@ -98,6 +99,8 @@ class TaskQueue {
     kj::Duration longestWait = 0 * kj::SECONDS;
     std::string lastFailure;
     kj::Duration sinceLastFailure = 0 * kj::SECONDS;
+    std::string lastCorruption;
+    kj::Duration sinceLastCorruption = 0 * kj::SECONDS;
   };
 
   // `onEnded` must not call the queue.
@@ -185,6 +188,7 @@ class TaskQueue {
     Line others;  // delayed or running
     size_t tasks = 0, running = 0;
     std::map<Key, Blocked> blocked;
+    std::map<Kind, TaskId> forced;  // the last task that a caller has forced
     kj::TimePoint usedAt = kj::origin<kj::TimePoint>();
     // After a retry only readers try the bucket for a while, instead of a million other tasks.
     kj::TimePoint pausedUntil = kj::origin<kj::TimePoint>();
@@ -193,6 +197,8 @@ class TaskQueue {
     uint64_t failures = 0;
     std::string lastFailure;
     kj::TimePoint failedAt = kj::origin<kj::TimePoint>();
+    std::string lastCorruption;  // a failure with EBADMSG
+    kj::TimePoint corruptedAt = kj::origin<kj::TimePoint>();
   };
   struct Agent {
     std::string name;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "mds/base/system.h"
+#include "mds/cluster/map/cluster_map.h"
 #include "mds/coordination/leases/lease_service.h"
 #include "mds/maintenance/buckets/file_checks.h"
 #include "mds/readers/readers.h"
@@ -82,13 +83,16 @@ std::string TaskService::reasonToWait(const Subject& subject, uint64_t task) con
 // ---- readers ----
 
 kj::Promise<TaskService::Restored> TaskService::restore(SessionId session, InodeId inode,
-                                                        uint64_t task) {
+                                                        uint64_t task,
+                                                        std::optional<uint64_t> offsetBytes) {
   const auto deadline = parts_.timer.now() + kTaskWaitMax;
+  if (offsetBytes > kFileBytesMax) offsetBytes.reset();
+  const auto early = offsetBytes ? early_.of(inode) : nullptr;
   if (auto pages = parts_.readers.prefetch(touchBucketFile, inode)) co_await *pages;
   for (;;) {
     auto node = loadNode(*parts_.store.snapshot(), inode);
     const auto file = findBucketFile(*parts_.store.snapshot(), inode);
-    if (file && task == 0) noteRead(*file);
+    if (file && task == 0 && !offsetBytes) noteRead(*file);
     Subject subject{TaskKind::kRestore, inode, {}};
     if (!node || !file || !file->released) {
       queue_.finish(subject, {}, now());
@@ -105,9 +109,14 @@ kj::Promise<TaskService::Restored> TaskService::restore(SessionId session, Inode
       co_return Restored{last->error == ENOSPC ? ENOSPC : EIO, std::move(last->message)};
     const auto queued = enqueue(subject, TaskQueue::Urgency::kReader);
     task = queued ? *queued : 0;
+    if (auto arrived = offsetBytes ? early->arrived(*parts_.store.snapshot(), inode, *offsetBytes)
+                                   : std::nullopt)
+      co_return Restored{.error = EINPROGRESS, .task = task, .arrived = std::move(arrived)};
     if (parts_.timer.now() >= deadline)
       co_return Restored{EINPROGRESS, reasonToWait(subject, task), task};
-    co_await awaitEnd(session, task, deadline);
+    auto news = awaitEnd(session, task, deadline);
+    if (offsetBytes) news = news.exclusiveJoin(early->awaitNews(*offsetBytes));
+    co_await news;
   }
 }
 
@@ -119,9 +128,26 @@ void TaskService::noteRestored(InodeId inode, uint64_t sizeBytes) {
 
 // ---- prefetching ----
 
+bool TaskService::mayPrefetch() const {
+  return parts_.osts.config().valueOf(kBucketPrefetch, 1) != 0;
+}
+
+bool TaskService::prefetch(InodeId file, const std::string& bucket) {
+  const Subject subject{TaskKind::kRestore, file, bucket};
+  if (!mayPrefetch() || queue_.has(subject) || !enqueue(subject, TaskQueue::Urgency::kPrefetch))
+    return false;
+  statistics_.prefetches.add();
+  return true;
+}
+
+void TaskService::noteReportedRead(InodeId file) {
+  shards_.noteUse(file, now());
+  if (shards_.hasReads()) shardRead_.notify();
+}
+
 // A restore recalls nothing, so a client also asks about the files that were prefetched.
 void TaskService::noteRead(const BucketFile& file) {
-  if (!file.record || file.sizeBytes > kPrefetchedBytesMax) return;
+  if (!file.record || !mayPrefetch()) return;
   PrefetchPlan::Read read{{file.inode}, file.record->origin.bucket, file.sealed, file.released};
   const auto view = parts_.store.snapshot();
   while (read.path.size() <= PrefetchPlan::kDepths && read.path.back() != kRootInode) {
@@ -129,7 +155,11 @@ void TaskService::noteRead(const BucketFile& file) {
     if (!record || record->parent == kNoInode) break;
     read.path.push_back(record->parent);
   }
-  prefetches_.noteRead(read, now());
+  if (file.sizeBytes <= kPrefetchedBytesMax)
+    prefetches_.noteRead(read, now());
+  else if (read.path.size() > 1)
+    shards_.noteRead(read.path[1], file.inode, now());
+  if (shards_.hasReads()) shardRead_.notify();
   if (prefetches_.hasCredit()) earned_.notify();
 }
 
@@ -149,14 +179,27 @@ kj::Promise<void> TaskService::runPrefetches() {
         spdlog::warn("cannot prefetch the files of directory {:#x}: {}", turn->scope.first.value,
                      words(exception));
       }
-      for (const InodeId file : step.files) {
-        const Subject subject{TaskKind::kRestore, file, turn->walk.bucket};
-        if (!queue_.has(subject) && enqueue(subject, TaskQueue::Urgency::kPrefetch))
-          statistics_.prefetches.add();
-      }
+      // Only the new tasks cost credit.
+      std::erase_if(step.files, [&](InodeId file) { return !prefetch(file, turn->walk.bucket); });
       prefetches_.endTurn(turn->scope, step);
     }
     co_await parts_.timer.afterDelay(turn ? kPrefetchPause : kPrefetchPauseWithoutRoom);
+  }
+}
+
+kj::Promise<void> TaskService::runShardPrefetches() {
+  for (;;) {
+    while (!shards_.hasReads()) co_await shardRead_.wait();
+    const InodeId file = shards_.takeRead().value_or(kNoInode);
+    const auto read = [file](const View& view) { return findShardNeighbours(view, file); };
+    try {
+      const auto neighbours = co_await parts_.readers.scan(read);
+      for (const InodeId next : shards_.choose(neighbours, now()))
+        prefetch(next, neighbours.bucket);
+    } catch (const kj::Exception& exception) {
+      spdlog::warn("cannot prefetch the files after inode {:#x}: {}", file.value, words(exception));
+    }
+    co_await parts_.timer.afterDelay(kPrefetchPause);
   }
 }
 
@@ -190,6 +233,7 @@ kj::Promise<int> TaskService::submit(SessionId session, InodeId inode,
   Subject subject{static_cast<TaskKind>(request.getKind()), inode, {}};
   const bool isForFile = subject.kind <= TaskKind::kExport;
   if (!isForFile) subject = {subject.kind, kNoInode, std::string(text(request.getBucket()))};
+  subject.isForced = !isForFile && request.getForced();
   const auto deadline =
       parts_.timer.now() + std::min(request.getWaitMilliseconds() * kj::MILLISECONDS, kTaskWaitMax);
   uint64_t task = request.getTask();

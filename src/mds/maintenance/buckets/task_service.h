@@ -1,6 +1,6 @@
 // Connects the task queue to readers, commands and agents: Session.restore in mds.capnp, and the
-// requests submit, take and report of buckets.capnp. Its callers have checked the rights, and may
-// drop the promises. Owned by the MDS event loop.
+// requests submit, take, shareFill and report of buckets.capnp. Its callers have checked the
+// rights, and may drop the promises. Owned by the MDS event loop.
 #pragma once
 
 #include <kj/async.h>
@@ -17,8 +17,10 @@
 #include "mds/base/condition.h"
 #include "mds/base/statistics.h"
 #include "mds/coordination/sessions/session_table.h"
+#include "mds/maintenance/bucket_cache/shard_plan.h"
 #include "mds/maintenance/buckets/bucket_wire.h"
 #include "mds/maintenance/buckets/prefetch_plan.h"
+#include "mds/maintenance/buckets/restores/early_ranges.h"
 #include "mds/maintenance/buckets/task_queue.h"
 #include "mds/maintenance/policy/policy_parts.h"
 
@@ -39,19 +41,26 @@ class TaskService {
     std::string message = {};
     uint64_t task = 0;
     Node node = {};  // without an error
+    std::optional<ArrivedRanges> arrived = {};
   };
-  kj::Promise<Restored> restore(SessionId session, InodeId inode, uint64_t task);
+  // With an offset, the reader needs only the data there.
+  kj::Promise<Restored> restore(SessionId session, InodeId inode, uint64_t task,
+                                std::optional<uint64_t> offsetBytes);
 
   // These give an errno, or 0.
   kj::Promise<int> submit(SessionId session, InodeId inode, Request::Submit::Reader request,
                           Reply::Builder reply);
   kj::Promise<int> take(std::shared_ptr<Session> session, Request::Take::Reader request,
                         Reply::Builder reply);
+  kj::Promise<int> shareFill(SessionId session, InodeId inode, Request::ShareFill::Reader request,
+                             Reply::Builder reply);
   int report(SessionId session, capnp::List<rpc::bucket::Report>::Reader reports,
              Reply::Builder reply);
 
   // Wakes the file's readers.
   void noteRestored(InodeId inode, uint64_t sizeBytes);
+  // A client has reported the heat of that file.
+  void noteReportedRead(InodeId file);
   // That connection of the session has ended.
   void detached(SessionId session, uint64_t attachment);
   bool isAgent(SessionId session) const { return queue_.hasAgent(session.value); }
@@ -63,6 +72,7 @@ class TaskService {
   // These run as long as the server leads.
   kj::Promise<void> runTicks();
   kj::Promise<void> runPrefetches();
+  kj::Promise<void> runShardPrefetches();
 
  private:
   using Subject = TaskQueue::Subject;
@@ -82,6 +92,9 @@ class TaskService {
   kj::Promise<void> awaitEnd(SessionId session, uint64_t task, kj::TimePoint deadline);
   std::string reasonToWait(const Subject& subject, uint64_t task) const;
   void noteRead(const BucketFile& file);
+  bool mayPrefetch() const;
+  // False: the file has a task already, or the queue takes none.
+  bool prefetch(InodeId file, const std::string& bucket);
   // The errno for the caller if the file needs no task, or cannot have it.
   std::optional<int> checkFile(Subject& subject, Reply::Builder reply);
 
@@ -95,7 +108,10 @@ class TaskService {
   BucketStatistics& statistics_;
   const kj::TimePoint ledSince_;
   TaskQueue queue_;
+  EarlyRanges early_;
   PrefetchPlan prefetches_;
+  ShardPlan shards_;
+  Condition shardRead_;
   std::map<uint64_t, Waiters> waiters_;  // by task
   std::unordered_map<uint64_t, size_t> waitsBySession_;
   size_t waits_ = 0;

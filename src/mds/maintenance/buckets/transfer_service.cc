@@ -15,6 +15,8 @@
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
+#include "striping/layout.h"
+#include "striping/layout_record.h"
 #include "striping/placement.h"
 
 namespace trainfs::mds {
@@ -22,6 +24,11 @@ namespace {
 
 // Then the agent's client repeats the request.
 constexpr kj::Duration kFillPlacementWait = 500 * kj::MILLISECONDS;
+// Keeps a BeginFillsOp far below kCommandBytesMax.
+constexpr size_t kBatchedLayoutBytesMax = kKiB;
+// Files of a batch that go to the same chains, and so share frames and syncs. It is a prime, so
+// that placement in turn still reaches all chains.
+constexpr size_t kFillsPerPlacement = 13;
 
 // The layout of a directory may end before the size of an object, and a read must not fail for
 // that.
@@ -33,6 +40,14 @@ void coverSize(Layout& layout, uint64_t sizeBytes) {
     layout.components.push_back(std::move(rest));
   }
   layout.components.back().endBytes = kExtentEof;
+}
+
+bool canShareChains(const View& view, const BeginFillOp& earlier, const InodeRecord& file,
+                    const Layout& placed) {
+  const auto other = findInode(view, earlier.inode);
+  return other && decodeLayoutOf(*other).components == decodeLayoutOf(file).components &&
+         file.attributes.sizeBytes <= earlier.layout.components.front().endBytes &&
+         striping::shapeOf(placed) == striping::shapeOf(earlier.layout);
 }
 
 }  // namespace
@@ -87,11 +102,15 @@ kj::Promise<int> TransferService::beginFill(std::shared_ptr<Session> session, In
   };
   const auto outcome = co_await parts_.commands.runBuilt(build, session->id);
   if (outcome.error != 0) co_return outcome.error;
-  unopened_.insert({fill, {session->id, parts_.leases.clock().now() + kUnopenedFillLifetime}});
-  filling_.notify();
-  if (!parts_.sessions.opened(*session, {.inode = fill, .writing = true})) co_return ENFILE;
+  if (!noteFill(*session, fill)) co_return ENFILE;
   reply.setFill(fill.value);
   co_return 0;
+}
+
+bool TransferService::noteFill(Session& session, InodeId fill) {
+  unopened_.insert({fill, {session.id, parts_.leases.clock().now() + kUnopenedFillLifetime}});
+  filling_.notify();
+  return parts_.sessions.opened(session, {.inode = fill, .writing = true});
 }
 
 // If the session has resumed since, the client has not listed the fill, which is then removed.
@@ -128,17 +147,115 @@ kj::Promise<int> TransferService::commitFill(SessionId session, CommitFillOp op,
   if (outcome.error == EINVAL)
     reply.setMessage("the unnamed file is not this session's, or was not synced at its full size");
   if (outcome.error != 0 || !before || !isReleased(*before)) co_return outcome.error;
+  noteRestored(op);
+  co_return 0;
+}
+
+void TransferService::noteRestored(const CommitFillOp& op) {
   statistics_.restoredFiles.add();
   statistics_.restoredBytes.add(op.origin.sizeBytes);
   tasks_.noteRestored(op.inode, op.origin.sizeBytes);
+}
+
+// ---- restores of many small files ----
+
+Status TransferService::checkFills(Fills fills) const {
+  if (featureLevels(*parts_.store.snapshot()).level < kLevelSafeBuckets) return Errno(EOPNOTSUPP);
+  if (fills.size() > rpc::bucket::FILLS_MAX) return Errno(E2BIG);
+  for (const auto each : fills)
+    if (!parts_.mdts.isHere(InodeId{each.getInode()}) ||
+        !isValid(decodeBucketOrigin(each.getOrigin())))
+      return Errno(EINVAL);
+  return Done{};
+}
+
+Status TransferService::planFill(rpc::bucket::Fill::Reader fill, BeginFillsOp& op) {
+  const auto file = findInode(*parts_.store.snapshot(), {fill.getInode()});
+  if (!file || !isReleased(*file)) return Errno(ESTALE);
+  auto layout = placeFill(*file);
+  if (!layout) return layout.error();
+  if (layout->components.front().isOnMdt() ||
+      striping::encodeLayout(*layout).size() > kBatchedLayoutBytesMax)
+    return Errno(ENOTSUP);
+  if (op.fills.size() % kFillsPerPlacement != 0 &&
+      canShareChains(*parts_.store.snapshot(), op.fills.back(), *file, *layout))
+    *layout = op.fills.back().layout;
+  op.fills.push_back(
+      {{fill.getInode()}, decodeBucketOrigin(fill.getOrigin()), {}, *std::move(layout)});
+  return Done{};
+}
+
+kj::Promise<int> TransferService::beginFills(std::shared_ptr<Session> session, Fills fills,
+                                             Reply::Builder reply) {
+  KJ_REQUIRE(!session->isIdle(), "an idle session must renew its lease first");
+  const uint64_t attachment = session->attachment;
+  if (const auto valid = checkFills(fills); !valid) co_return valid.error().code();
+  if (unopened_.size() >= kUnopenedFillsMax) co_return EAGAIN;
+  for (const auto each : fills)
+    if (const auto file = findInode(*parts_.store.snapshot(), {each.getInode()}))
+      if (auto path = tiers_.fetchPathOf(file->parent)) co_await *std::move(path);
+  session->requireAttachment(attachment);
+  auto outcomes = reply.initFills(fills.size());
+  BeginFillsOp op;
+  for (size_t i = 0; i < fills.size(); ++i)
+    outcomes[i].setError(planFill(fills[i], op).errnoOrZero());
+  if (op.fills.empty()) co_return 0;
+  // New inode numbers must reach the log in their order.
+  const auto build = [&] {
+    for (auto& each : op.fills) each.newInode = parts_.choices.newInode();
+    return Operation(op);
+  };
+  const auto outcome = co_await parts_.commands.runBuilt(build, session->id);
+  if (outcome.error != 0) co_return outcome.error;
+  const auto view = parts_.store.snapshot();
+  auto planned = op.fills.begin();
+  for (auto each : outcomes) {
+    if (each.getError() != 0) continue;
+    const auto fill = findInode(*view, (planned++)->newInode);
+    if (!fill || !noteFill(*session, fill->attributes.inode)) {
+      each.setError(EAGAIN);
+      continue;
+    }
+    each.setFill(fill->attributes.inode.value);
+    each.setLayout(kj::arrayPtr(fill->layout.data(), fill->layout.size()).asBytes());
+  }
+  co_return 0;
+}
+
+kj::Promise<int> TransferService::endFills(std::shared_ptr<Session> session, Fills fills,
+                                           Reply::Builder reply) {
+  if (const auto valid = checkFills(fills); !valid) co_return valid.error().code();
+  EndFillsOp op;
+  for (const auto each : fills) {
+    if (each.getFill() == 0) continue;
+    op.fills.push_back({{{each.getInode()}, {each.getFill()}, decodeBucketOrigin(each.getOrigin())},
+                        each.getGeneration()});
+  }
+  if (!op.fills.empty()) {
+    const auto outcome = co_await parts_.commands.run(op, session->id);
+    if (outcome.error != 0) co_return outcome.error;
+    parts_.reaper.kick();
+  }
+  const auto view = parts_.store.snapshot();
+  auto outcomes = reply.initFills(fills.size());
+  auto ended = op.fills.begin();
+  for (size_t i = 0; i < fills.size(); ++i) {
+    const auto file = findInode(*view, {fills[i].getInode()});
+    if (file && isReleased(*file)) outcomes[i].setError(EAGAIN);
+    if (fills[i].getFill() == 0) continue;
+    const CommitFillOp& commit = (ended++)->commit;
+    parts_.sessions.released(*session, commit.fill);
+    const bool isFirstEnd = unopened_.erase(commit.fill) != 0;
+    if (isFirstEnd && file && decodeLayoutOf(*file).source == commit.fill) noteRestored(commit);
+  }
   co_return 0;
 }
 
 // ---- releases ----
 
 // The agent's own client is recalled too, because it does not know what the request changes.
-kj::Promise<int> TransferService::commitRelease(SessionId session, ReleaseDataOp op,
-                                                Reply::Builder reply) {
+kj::Promise<int> TransferService::commitRelease(SessionId session, bool sparesOpen,
+                                                ReleaseDataOp op, Reply::Builder reply) {
   LeaseService::Claim claim(parts_.leases, kMdsItself);
   for (;;) {
     auto view = parts_.store.snapshot();
@@ -150,6 +267,8 @@ kj::Promise<int> TransferService::commitRelease(SessionId session, ReleaseDataOp
       co_return refusal.error;
     }
     if (file->sizeBytes == 0) co_return 0;
+    // A client that has opened the file from its cache reports that in its reply to the recall.
+    if (sparesOpen && !parts_.sessions.openers(op.inode, kMdsItself, 1).empty()) co_return ETXTBSY;
     if (claim.covers(outdatedByWriting(*view, op.inode))) break;
     view = nullptr;
     co_await parts_.leases.recall(claim);

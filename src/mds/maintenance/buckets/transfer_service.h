@@ -26,8 +26,9 @@ class TierService;
 class TransferService {
  public:
   using Reply = rpc::bucket::Reply;
+  using Fills = capnp::List<rpc::bucket::Fill>::Reader;
 
-  // A fill that its agent has not opened after this time is removed.
+  // A fill that its agent has not opened or ended after this time is removed.
   static constexpr kj::Duration kUnopenedFillLifetime = 60 * kj::SECONDS;
   static constexpr size_t kUnopenedFillsMax = 64 << 10;
 
@@ -39,7 +40,10 @@ class TransferService {
   kj::Promise<int> beginFill(std::shared_ptr<Session> session, InodeId inode, Origin origin,
                              Reply::Builder reply);
   kj::Promise<int> commitFill(SessionId session, CommitFillOp op, Reply::Builder reply);
-  kj::Promise<int> commitRelease(SessionId session, ReleaseDataOp op, Reply::Builder reply);
+  kj::Promise<int> beginFills(std::shared_ptr<Session> session, Fills fills, Reply::Builder reply);
+  kj::Promise<int> endFills(std::shared_ptr<Session> session, Fills fills, Reply::Builder reply);
+  kj::Promise<int> commitRelease(SessionId session, bool sparesOpen, ReleaseDataOp op,
+                                 Reply::Builder reply);
   kj::Promise<int> beginExport(std::shared_ptr<Session> session, BeginExportOp op,
                                Reply::Builder reply);
   int checkExport(InodeId inode, uint64_t attempt);
@@ -60,6 +64,12 @@ class TransferService {
 
   // EAGAIN as for Choices::chains().
   Result<Layout> placeFill(const InodeRecord& file);
+  Status checkFills(Fills fills) const;
+  // Adds a file to the command, or says why it cannot be part of one.
+  Status planFill(rpc::bucket::Fill::Reader fill, BeginFillsOp& op);
+  // False: the session has too many open files.
+  bool noteFill(Session& session, InodeId fill);
+  void noteRestored(const CommitFillOp& op);
   void describeFile(InodeId inode, Reply::Builder reply);
 
   PolicyParts parts_;

@@ -132,6 +132,7 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     case 'A':
     case 'K':
     case 'V':
+    case 'Z':  // its readers check what they find
       return;
     default:
       problem("unknown key type", static_cast<uint8_t>(key[0]));

@@ -21,10 +21,13 @@ tiering::HeatClock HeatTable::clock() const {
 }
 
 tiering::Heat HeatTable::heatOf(HeatReader& stored, InodeId inode) const {
+  return heatOf(files_.contains(inode) ? std::nullopt : stored.find(inode), inode);
+}
+
+tiering::Heat HeatTable::heatOf(const std::optional<tiering::Heat>& stored, InodeId inode) const {
   if (const auto found = files_.find(inode); found != files_.end()) return found->second;
   // A corrupt record is replaced at the next read.
-  const auto heat = stored.find(inode);
-  return heat && !clock().isFromWrongClock(heat->readAtMs) ? *heat : tiering::Heat{};
+  return stored && !clock().isFromWrongClock(stored->readAtMs) ? *stored : tiering::Heat{};
 }
 
 // Sampling keeps the averages right under load. The weight stays so low that one read cannot make

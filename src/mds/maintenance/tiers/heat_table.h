@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <random>
 #include <unordered_map>
 
@@ -27,6 +28,7 @@ class HeatTable {
   // Returns an errno. EBUSY: the table is overloaded, and the client should skip its next reports.
   int report(capnp::List<rpc::FileReads>::Reader reads);
   tiering::Heat heatOf(HeatReader& stored, InodeId inode) const;
+  tiering::Heat heatOf(const std::optional<tiering::Heat>& stored, InodeId inode) const;
   tiering::HeatClock clock() const;
   uint64_t dropped() const { return dropped_; }
 

@@ -51,6 +51,16 @@ TierService::TierService(const PolicyParts& parts)
   if (parts_.mdts.isHere(kRootInode)) parts_.tasks.add(followTracking());
 }
 
+int TierService::reportHeat(capnp::List<rpc::FileReads>::Reader reads) {
+  if (readObserver_ && reads.size() <= tiering::kFilesPerReportMax)
+    for (const auto file : reads) readObserver_(InodeId{file.getInode()});
+  return heat_.report(reads);
+}
+
+bool TierService::hasBucketLinks() const {
+  return parts_.osts.config().hasBucketLinks();
+}
+
 // Sets or clears the time since which heat is tracked. Returns whether that changed anything.
 bool TierService::noteTracking(ClusterConfig& config) {
   auto rules = tiering::decodeRules(config.tierRules);

@@ -5,9 +5,11 @@
 #include <kj/async.h>
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "mds.capnp.h"
@@ -44,7 +46,17 @@ class TierService {
   // ---- heat ----
 
   // Session.reportHeat in mds.capnp. Returns an errno.
-  int reportHeat(capnp::List<rpc::FileReads>::Reader reads) { return heat_.report(reads); }
+  int reportHeat(capnp::List<rpc::FileReads>::Reader reads);
+  // It is called for each file of a report.
+  void onReportedRead(std::function<void(InodeId)> observer) {
+    readObserver_ = std::move(observer);
+  }
+  // Then the time of a read also decides which files are released.
+  bool hasBucketLinks() const;
+  // With the reports that are not stored yet.
+  tiering::Heat heatOf(const std::optional<tiering::Heat>& stored, InodeId inode) const {
+    return heat_.heatOf(stored, inode);
+  }
   // The value of tiering::kHeatXattr.
   Result<std::string> describeHeat(InodeId inode);
 
@@ -73,6 +85,7 @@ class TierService {
   TierTable table_;
   DirectoryPaths paths_;
   HeatTable heat_;
+  std::function<void(InodeId)> readObserver_;
 };
 
 }  // namespace trainfs::mds

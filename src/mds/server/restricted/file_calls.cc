@@ -195,8 +195,8 @@ kj::Promise<void> RestrictedSession::revokeWriteGrants(RevokeWriteGrantsContext 
 }
 
 kj::Promise<void> RestrictedSession::reportHeat(ReportHeatContext context) {
-  const auto rule = [context](Inquiry& inquiry) mutable {
-    if (inquiry.principal().key().readOnly) return Verdict{EROFS};
+  const auto rule = [this, context](Inquiry& inquiry) mutable {
+    if (inquiry.principal().key().readOnly && !tiers_.hasBucketLinks()) return Verdict{EROFS};
     return Verdict{context.getParams().getReads().size() > tiering::kFilesPerReportMax ? E2BIG : 0};
   };
   const auto serve = [this, context](Inquiry& inquiry) { return serveHeat(inquiry, context); };
@@ -206,6 +206,8 @@ kj::Promise<void> RestrictedSession::reportHeat(ReportHeatContext context) {
 // Files that the key cannot read are skipped, like those that no longer exist.
 kj::Promise<void> RestrictedSession::serveHeat(Inquiry& inquiry, ReportHeatContext context) {
   const auto reads = context.getParams().getReads();
+  // Such a key may keep a file from being released, but must not make it hot.
+  const bool isReadOnly = inquiry.principal().key().readOnly;
   std::vector<size_t> readable;
   co_await decideEach(inquiry, reads.size(), [&](size_t i) {
     const auto verdict = checkData(inquiry, {reads[i].getInode()}, auth::kGrantRead);
@@ -214,7 +216,12 @@ kj::Promise<void> RestrictedSession::serveHeat(Inquiry& inquiry, ReportHeatConte
   });
   capnp::MallocMessageBuilder message;
   auto kept = message.initRoot<rpc::Session::ReportHeatParams>().initReads(readable.size());
-  for (size_t i = 0; i < readable.size(); ++i) kept.setWithCaveats(i, reads[readable[i]]);
+  for (size_t i = 0; i < readable.size(); ++i) {
+    if (isReadOnly)
+      kept[i].setInode(reads[readable[i]].getInode());
+    else
+      kept.setWithCaveats(i, reads[readable[i]]);
+  }
   context.getResults().setError(tiers_.reportHeat(kept.asReader()));
 }
 
@@ -341,7 +348,9 @@ kj::Promise<void> RestrictedSession::directoryTotals(DirectoryTotalsContext cont
 kj::Promise<void> RestrictedSession::restore(RestoreContext context) {
   const InodeId inode{context.getParams().getInode()};
   Steps steps{"restore", inode, dataAllows(inode, kGrantBoth), setError(context),
-              completeNode(context)};
+              [context, inode](ReplyFilter& filter) mutable {
+                filter.completeRestore(inode, context.getResults());
+              }};
   steps.loadsPath = needsGrants();
   return check(std::move(steps));
 }

@@ -61,6 +61,21 @@ void ReplyFilter::complete(rpc::Reply::Builder reply) {
   if (reply.hasExchanged()) complete(reply.getExchanged());
 }
 
+// The unnamed file has the data of `file`, and no permissions of its own.
+void ReplyFilter::completeRestore(InodeId file, rpc::Session::RestoreResults::Builder results) {
+  if (results.hasNode()) complete(results.getNode());
+  if (!results.hasArrived()) return;
+  uint8_t access = 0;
+  inquiry_.decide([&] { return inquiry_.grantable(file, access); });
+  inquiry_.prefetch();
+  if ((access & auth::kGrantRead) == 0) {
+    results.disownArrived();
+    return;
+  }
+  auto fill = results.getArrived().getFill();
+  fill.setGrant(rights_.principal().sign({fill.getAttributes().getInode()}, auth::kGrantRead));
+}
+
 uint8_t ReplyFilter::grantEntry(const View& view, rpc::Node::Builder node) {
   const auto attributes = node.asReader().getAttributes();
   rights_.noteProject(attributes.getProject());

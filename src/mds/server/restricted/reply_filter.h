@@ -15,6 +15,7 @@ class ReplyFilter {
   // For any node. It gets no grant if that would have to wait; the client then asks for one.
   void complete(rpc::Node::Builder node);
   void complete(rpc::Reply::Builder reply);
+  void completeRestore(InodeId file, rpc::Session::RestoreResults::Builder results);
   // For a node that was found in a directory that the key can search.
   void completeEntry(rpc::Node::Builder node);
   void completeEntries(capnp::List<rpc::Entry>::Builder entries, bool isSearchable);

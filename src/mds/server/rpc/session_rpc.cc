@@ -499,12 +499,27 @@ kj::Promise<void> SessionRpc::instantiate(InstantiateContext context) {
 kj::Promise<void> SessionRpc::restore(RestoreContext context) {
   requireLive();
   TaskService::Restored restored{.error = EOPNOTSUPP};
-  if (const auto params = context.getParams(); buckets_.isActive())
-    restored = co_await buckets_.tasks.restore(session_->id, {params.getInode()}, params.getTask());
+  if (const auto params = context.getParams(); buckets_.isActive()) {
+    const auto offset =
+        params.getWantsPart() ? std::optional(params.getOffsetBytes()) : std::nullopt;
+    restored = co_await buckets_.tasks.restore(session_->id, {params.getInode()}, params.getTask(),
+                                               offset);
+  }
   requireLive();
   auto results = context.getResults(kAnswerSize);
   encodeRefusal(restored, results);
   results.setTask(restored.task);
+  if (const auto& arrived = restored.arrived) {
+    sendChainsOf(arrived->fill);
+    auto out = results.initArrived();
+    encode(arrived->fill, out.initFill());
+    out.setDataOnMdt(bytes(arrived->dataOnMdt));
+    auto numbers = out.initRanges(2 * arrived->ranges.size());
+    for (size_t next = 0; const FileRange range : arrived->ranges) {
+      numbers.set(next++, range.offsetBytes);
+      numbers.set(next++, range.lengthBytes);
+    }
+  }
   if (restored.error != 0) co_return;
   sendChainsOf(restored.node);
   encode(restored.node, results.initNode());

@@ -185,6 +185,7 @@ void Core::startTasks() {
   tasks.add(runDespiteDamage(leader, "the count of directory totals", *totals));
   tasks.add(buckets->tasks.runTicks());
   tasks.add(buckets->tasks.runPrefetches());
+  tasks.add(buckets->tasks.runShardPrefetches());
   tasks.add(buckets->transfers.run());
   tasks.add(unchargeOldSnapshots(policyParts()));
   tasks.add(runClockVotes(mutations.choices.clock(), osts, leader.timer, leader.options));

@@ -458,6 +458,9 @@ struct RemoveImportedOp {  // unlinks the name, if it leads to a clean file with
   UnlinkOp unlink;
   Origin origin;
   bool onlyReleased = false;
+  // From kLevelSafeBuckets on: see `remove` in buckets.capnp.
+  InodeId within = {};
+  std::vector<InodeId> parents = {};
 };
 struct ForgetOriginsOp {  // passes over released files
   std::string bucket;
@@ -476,6 +479,7 @@ struct CommitFillOp {
 struct ReleaseDataOp {
   InodeId inode;
   Origin origin;
+  bool isCurrent = false;  // from kLevelSafeBuckets on: the agent has just checked that
 };
 struct BeginExportOp {
   InodeId inode;
@@ -486,6 +490,38 @@ struct CommitExportOp {
   InodeId inode;
   uint64_t exportId = 0, attempt = 0;
   Origin origin;
+};
+
+// ---- buckets, from kLevelSafeBuckets on ----
+
+struct VersionUpdate {
+  InodeId inode;
+  Origin origin;        // a file with another one is passed over
+  std::string version;  // that has the same bytes
+};
+struct UpdateVersionsOp {
+  std::vector<VersionUpdate> files;
+};
+struct PinOriginsOp {  // an export is about to overwrite that version
+  Origin origin;
+  std::vector<InodeId> files;
+};
+struct AdoptOp {  // see `adopt` in buckets.capnp
+  InodeId inode;
+  Origin origin;
+  uint64_t attempt = 0;
+  bool begins = false, isEqual = false;
+  int64_t mtimeSeconds = 0;
+};
+struct BeginFillsOp {  // skips the files for which BeginFillOp fails
+  std::vector<BeginFillOp> fills;  // at most 256
+};
+struct EndedFill {
+  CommitFillOp commit;
+  uint32_t generation = 0;  // of the layout under which all data was written and synced; 0: none
+};
+struct EndFillsOp {  // commits those that have their data, and removes all unnamed files
+  std::vector<EndedFill> fills;  // at most 256
 };
 
 // In the log an operation is known by its place in this list, and its fields by their order
@@ -504,7 +540,8 @@ using Operation =
                  BufferWritesOp, IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp,
                  AcknowledgeTotalsOp, StoreBucketLinkOp, ImportOp, RemoveImportedOp,
                  ForgetOriginsOp, BeginFillOp, CommitFillOp, ReleaseDataOp, BeginExportOp,
-                 CommitExportOp, StoreOstCommitsOp>;
+                 CommitExportOp, StoreOstCommitsOp, UpdateVersionsOp, PinOriginsOp, AdoptOp,
+                 BeginFillsOp, EndFillsOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

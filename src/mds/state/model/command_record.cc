@@ -11,7 +11,15 @@ namespace {
 
 constexpr uint8_t kCommandVersion = 9, kCommandVersionOldest = 5;  // at feature level 0
 constexpr uint8_t kCommandVersionNewest = kCommandVersion + kFeatureLevelMax;
+constexpr uint8_t kSafeBucketsVersion = kCommandVersion + kLevelSafeBuckets;
 static_assert(kCommandBytesMax <= kStoredStringBytesMax);
+
+bool needsSafeBuckets(const Operation& op) {
+  if (const auto* store = std::get_if<StoreBucketLinkOp>(&op)) return !store->link.endpoint.empty();
+  if (const auto* remove = std::get_if<RemoveImportedOp>(&op)) return remove->within != kNoInode;
+  if (const auto* release = std::get_if<ReleaseDataOp>(&op)) return release->isCurrent;
+  return isOneOf<UpdateVersionsOp, PinOriginsOp, AdoptOp, BeginFillsOp, EndFillsOp>(op);
+}
 
 // A command has the version of the lowest feature level that can apply it. A program below that
 // level stops at the command instead of misreading it.
@@ -33,6 +41,7 @@ uint8_t commandVersionOf(const Operation& op) {
     return kCommandVersion + kLevelRelocation;
   if (isOneOf<IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp, AcknowledgeTotalsOp>(op))
     return kCommandVersion + kLevelScale;
+  if (needsSafeBuckets(op)) return kSafeBucketsVersion;
   if (isOneOf<StoreBucketLinkOp, ImportOp, RemoveImportedOp, ForgetOriginsOp, BeginFillOp,
               CommitFillOp, ReleaseDataOp, BeginExportOp, CommitExportOp>(op))
     return kCommandVersion + kLevelBuckets;
@@ -91,13 +100,14 @@ void fields(auto& codec, T& op) {
   else if constexpr (OneOf<T, BucketLink>)
     bucketLinkFields(codec, op);
   else if constexpr (OneOf<T, StoreBucketLinkOp>)
-    codec(op.link, op.mustExist);
+    codec(op.link, op.mustExist), codec.since(kSafeBucketsVersion, op.link.endpoint);
   else if constexpr (OneOf<T, ImportedFile>)
     codec(op.name, op.origin, op.mtimeSeconds, op.exported, op.newInode, op.replaced);
   else if constexpr (OneOf<T, ImportOp>)
     codec(op.directory, op.uid, op.gid, op.mode, op.layout, op.files, op.holders);
   else if constexpr (OneOf<T, RemoveImportedOp>)
-    codec(op.unlink, op.origin, op.onlyReleased);
+    codec(op.unlink, op.origin, op.onlyReleased),
+        codec.since(kSafeBucketsVersion, op.within, op.parents);
   else if constexpr (OneOf<T, ForgetOriginsOp>)
     codec(op.bucket, op.files);
   else if constexpr (OneOf<T, BeginFillOp>)
@@ -105,7 +115,17 @@ void fields(auto& codec, T& op) {
   else if constexpr (OneOf<T, CommitFillOp>)
     codec(op.inode, op.fill, op.origin);
   else if constexpr (OneOf<T, ReleaseDataOp>)
-    codec(op.inode, op.origin);
+    codec(op.inode, op.origin), codec.since(kSafeBucketsVersion, op.isCurrent);
+  else if constexpr (OneOf<T, BeginFillsOp, EndFillsOp>)
+    codec(op.fills);
+  else if constexpr (OneOf<T, EndedFill>)
+    codec(op.commit, op.generation);
+  else if constexpr (OneOf<T, VersionUpdate>)
+    codec(op.inode, op.origin, op.version);
+  else if constexpr (OneOf<T, PinOriginsOp>)
+    codec(op.origin, op.files);
+  else if constexpr (OneOf<T, AdoptOp>)
+    codec(op.inode, op.origin, op.attempt, op.begins, op.isEqual, op.mtimeSeconds);
   else if constexpr (OneOf<T, BeginExportOp>)
     codec(op.inode, op.bucket, op.key, op.attempt);
   else if constexpr (OneOf<T, CommitExportOp>)
@@ -155,7 +175,7 @@ void fields(auto& codec, T& op) {
     codec(op.user, op.upTo);
   else if constexpr (OneOf<T, BeginTruncationOp>)
     codec(op.set, op.slot, op.sequence);
-  else if constexpr (OneOf<T, AccessedOp>)
+  else if constexpr (OneOf<T, AccessedOp, UpdateVersionsOp>)
     codec(op.files);
   else if constexpr (OneOf<T, EndTruncationOp>)
     codec(op.inode, op.error);

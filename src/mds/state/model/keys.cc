@@ -113,6 +113,22 @@ std::string_view xattrName(std::string_view key) {
   return key.substr(9);
 }
 
+std::string objectFilesPrefix(ObjectKeyHash hash) {
+  return tagged("Zf", hash.folder, hash.key);
+}
+
+std::string objectFileKey(ObjectKeyHash hash, InodeId inode) {
+  return tagged(objectFilesPrefix(hash), inode.value);
+}
+
+InodeId inodeOfObjectFileKey(std::string_view key) {
+  return {readBigEndian(key.substr(key.size() - sizeof(uint64_t)))};
+}
+
+std::string exportsKey(ObjectKeyHash hash) {
+  return tagged("Ze", hash.folder, hash.key);
+}
+
 std::string dataKey(InodeId inode) {
   return tagged("B", inode.value);
 }

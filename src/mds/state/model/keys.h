@@ -6,6 +6,8 @@
 //   'X' inode name                       extended attribute
 //   'B' inode                            data of a file that is on the MDT
 //   'F' inode                            origin of a file in an S3 bucket: origin_record.h
+//   'Z' 'f' folder key inode             a file whose origin has that S3 key, by two hashes
+//   'Z' 'e' folder key                   the last exports to that S3 key: key_index.h
 //   'O' 'i' inode session, 'O' 's' session inode    hold on an orphan, both ways round
 //   'W' 'i' inode session, 'W' 's' session inode    write mark, both ways round
 //   'S' 'r' session                      session record
@@ -105,6 +107,16 @@ std::string xattrKey(InodeId inode, std::string_view name);
 std::string_view xattrName(std::string_view key);
 
 std::string dataKey(InodeId inode);
+
+// ---- the keys of S3 objects ----
+
+struct ObjectKeyHash {
+  uint64_t folder = 0, key = 0;
+};
+std::string objectFilesPrefix(ObjectKeyHash hash);
+std::string objectFileKey(ObjectKeyHash hash, InodeId inode);
+InodeId inodeOfObjectFileKey(std::string_view key);
+std::string exportsKey(ObjectKeyHash hash);
 
 // ---- relations between inodes and sessions: kept both ways round ----
 

@@ -13,6 +13,7 @@ namespace trainfs::mds {
 
 inline constexpr size_t kBucketNameBytesMax = 64, kOriginTextBytesMax = 1024;
 inline constexpr size_t kBucketLinksMax = 256;
+inline constexpr int64_t kOriginPinSeconds = int64_t{24} * 60 * 60;
 
 // One version of an S3 object.
 struct Origin {
@@ -31,6 +32,15 @@ struct OriginRecord {
   int64_t restoredSeconds = 0;
   uint64_t exportId = 0;  // of the uploads that have begun since the last commit; 0: none
   uint64_t attempt = 0;   // of the last of those; 0: the file may have changed since it began
+
+  // From kLevelSafeBuckets on.
+  bool kept = false;               // as for `exported`, but the object is not from this file
+  bool hadData = false;            // it was released while it was part of a snapshot
+  int64_t pinnedUntilSeconds = 0;  // no release until then: an export may overwrite the object
+  uint64_t cleanLayout = 0;        // not 0: only its write marks make it dirty so far (unwritten.h)
+
+  // Its data must survive the deletion or an overwrite of the object.
+  bool isKept() const { return exported || kept || hadData; }
   friend bool operator==(const OriginRecord&, const OriginRecord&) = default;
 };
 
@@ -41,6 +51,7 @@ struct BucketLink {
   bool versioned = false;
   int64_t refreshedSeconds = 0;
   uint64_t conflicts = 0, skipped = 0;
+  std::string endpoint = {};  // of the store, from kLevelSafeBuckets on; empty: unknown
 };
 
 // For a RecordCodec.
@@ -61,6 +72,10 @@ void bucketLinkFields(auto& codec, auto& link) {
 
 // Whether it can be stored: the bucket and the key are not empty, and nothing exceeds its limit.
 bool isValid(const Origin& origin);
+// Whether they differ at most in the version ID.
+bool haveSameBytes(const Origin& one, const Origin& other);
+// The same, but two version IDs must be equal too.
+bool mayBeSameVersion(const Origin& one, const Origin& other);
 
 inline constexpr std::string_view kOriginsPrefix = "F", kBucketLinksPrefix = "Cbucket/";
 std::string originKey(InodeId inode);

@@ -7,6 +7,7 @@
 
 #include "mds/state/accounting/quota.h"
 #include "mds/state/namespace/buckets/origins.h"
+#include "mds/state/namespace/buckets/unwritten.h"
 #include "mds/state/namespace/tables/access_time_table.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
@@ -27,7 +28,7 @@ void destroy(Txn& txn, const InodeRecord& record, Time now) {
   unrelateAll(txn, Relation::kWriter, inode);
   txn.erase(truncationKey(inode));
   txn.erase(dataKey(inode));
-  if (record.isRegular()) txn.erase(originKey(inode));
+  if (record.isRegular()) eraseOrigin(txn, inode);
   txn.erase(usedGenerationKey(inode));
   txn.erase(heatKey(inode));
   if (record.isRegular()) eraseFromTable(txn, kFileHeatTable, inode);
@@ -167,12 +168,13 @@ bool related(const View& view, Relation relation, SessionId session, InodeId ino
 void relate(Txn& txn, Relation relation, SessionId session, InodeId inode) {
   txn.put(bySessionKey(relation, session, inode), {});
   txn.put(byInodeKey(relation, inode, session), {});
-  if (relation == Relation::kWriter) markDirty(txn, inode);
+  if (relation == Relation::kWriter) noteWriter(txn, inode);
 }
 
 void unrelate(Txn& txn, Relation relation, SessionId session, InodeId inode) {
   txn.erase(bySessionKey(relation, session, inode));
   txn.erase(byInodeKey(relation, inode, session));
+  if (relation == Relation::kWriter) noteWriterGone(txn, inode);
 }
 
 void unrelateAll(Txn& txn, Relation relation, InodeId inode) {

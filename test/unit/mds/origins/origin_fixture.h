@@ -19,7 +19,7 @@ struct OriginFixture : TreeFixture {
   InodeId folder = directory(kRootInode, "linked");
   InodeId linked = released(folder, "file");
 
-  OriginFixture() : TreeFixture(kLevelBuckets) {}
+  explicit OriginFixture(FeatureLevel level = kLevelBuckets) : TreeFixture(level) {}
 
   void change(const std::function<void(Txn&)>& edit) {
     auto txn = store.begin();

@@ -32,6 +32,9 @@ ImportTarget importTarget(const View& view, const InodeRecord& directory, std::s
 // may have data that the bucket lacks. EROFS: it is part of a snapshot.
 Status mayRemoveImported(const View& view, const InodeRecord& file, const Origin& origin,
                          bool onlyReleased);
+// The further rules of kLevelSafeBuckets, which the leader checks at every level. EBUSY: a refresh
+// would remove a kept file. EACCES: the file has a name outside `op.within`.
+Status checkRemovalGuards(const View& view, const InodeRecord& file, const RemoveImportedOp& op);
 
 // MDT0 has them. Corrupt records are left out.
 std::vector<BucketLink> bucketLinks(const View& view);

@@ -39,7 +39,7 @@ void mendOrigin(Txn& txn, InodeId file) {
     record->dirty = !isReleased(*inode);
     putOrigin(txn, file, *record);
   } else if (!isFile || !isReleased(*inode)) {
-    txn.erase(originKey(file));
+    eraseOrigin(txn, file);
   }
 }
 

@@ -1,9 +1,15 @@
 #include "mds/state/namespace/buckets/origins.h"
 
+#include "mds/state/namespace/buckets/key_index.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
 #include "striping/layout_record.h"
 
 namespace trainfs::mds {
+
+bool hasSafeBuckets(const View& view) {
+  return featureLevels(view).level >= kLevelSafeBuckets;
+}
 
 std::optional<OriginRecord> findOrigin(const View& view, InodeId file) {
   const auto bytes = view.get(originKey(file));
@@ -11,7 +17,16 @@ std::optional<OriginRecord> findOrigin(const View& view, InodeId file) {
 }
 
 void putOrigin(Txn& txn, InodeId file, const OriginRecord& record) {
+  const auto old = findOrigin(txn, file);
+  if (old && (old->origin.bucket != record.origin.bucket || old->origin.key != record.origin.key))
+    removeFileOfKey(txn, file, *old);
+  addFileOfKey(txn, file, record);
   txn.put(originKey(file), encodeOrigin(record));
+}
+
+void eraseOrigin(Txn& txn, InodeId file) {
+  if (const auto record = findOrigin(txn, file)) removeFileOfKey(txn, file, *record);
+  txn.erase(originKey(file));
 }
 
 bool isReleased(const InodeRecord& record) {
@@ -20,17 +35,18 @@ bool isReleased(const InodeRecord& record) {
 
 void markDirty(Txn& txn, InodeId file) {
   auto record = findOrigin(txn, file);
-  if (!record || (record->dirty && record->attempt == 0)) return;
+  if (!record || (record->dirty && record->attempt == 0 && record->cleanLayout == 0)) return;
   const auto inode = findIntactInode(txn, file);
   record->dirty = !inode || !isReleased(*inode);
-  record->attempt = 0;
+  record->attempt = record->cleanLayout = 0;
   putOrigin(txn, file, *record);
 }
 
 void copyOrigin(Txn& txn, InodeId source, InodeId clone) {
   auto record = findOrigin(txn, source);
   if (!record) return;
-  record->exportId = record->attempt = 0;
+  record->exportId = record->attempt = record->cleanLayout = 0;
+  record->hadData = false;
   putOrigin(txn, clone, *record);
 }
 
@@ -41,7 +57,7 @@ void inheritOrigin(Txn& txn, const InodeRecord& replaced, const InodeRecord& mov
   auto record = findOrigin(txn, replaced.attributes.inode);
   if (!record || findOrigin(txn, moved.attributes.inode)) return;
   record->dirty = true;
-  record->attempt = 0;
+  record->attempt = record->cleanLayout = 0;
   putOrigin(txn, moved.attributes.inode, *record);
 }
 
@@ -49,11 +65,11 @@ bool haveSameOrigin(const View& view, InodeId one, InodeId other) {
   const auto first = findOrigin(view, one);
   if (!first || first->dirty) return false;
   const auto second = findOrigin(view, other);
-  return second && !second->dirty && first->origin == second->origin;
+  return second && !second->dirty && haveSameBytes(first->origin, second->origin);
 }
 
 bool isOriginSafe(const OriginRecord& record, bool sealed) {
-  return !record.origin.version.empty() || (!record.exported && !sealed);
+  return !record.origin.version.empty() || (!record.isKept() && !sealed);
 }
 
 }  // namespace trainfs::mds

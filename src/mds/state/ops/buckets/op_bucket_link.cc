@@ -13,16 +13,22 @@ Result<Outcome> run(const StoreBucketLinkOp& op, const Command& /*command*/, Txn
     return Outcome{};
   }
   const auto links = bucketLinks(txn);
+  auto stored = op.link;
   bool exists = false;
   for (const auto& link : links) {
     const bool isSameBucket = link.bucket == op.link.bucket;
     if (isSameBucket != (link.directory == op.link.directory))
       return Errno(op.mustExist ? ENOENT : EEXIST);
     exists = exists || isSameBucket;
+    // A refresh can overlap a `link` to another store.
+    if (isSameBucket && op.mustExist && hasSafeBuckets(txn)) {
+      stored.source = link.source;
+      if (!link.endpoint.empty()) stored.endpoint = link.endpoint;
+    }
   }
   if (!exists && op.mustExist) return Errno(ENOENT);
   if (!exists && links.size() >= kBucketLinksMax) return Errno(E2BIG);
-  txn.put(key, encodeBucketLink(op.link));
+  txn.put(key, encodeBucketLink(stored));
   return Outcome{};
 }
 
@@ -31,7 +37,7 @@ Result<Outcome> run(const ForgetOriginsOp& op, const Command& /*command*/, Txn& 
     const auto record = findOrigin(txn, inode);
     const auto file = findIntactInode(txn, inode);
     if (record && record->origin.bucket == op.bucket && file && !isReleased(*file))
-      txn.erase(originKey(inode));
+      eraseOrigin(txn, inode);
   }
   return Outcome{};
 }

@@ -1,5 +1,6 @@
 // The two commands around an upload. They change only the origin, so no flag or seal forbids them.
 // See docs/design/buckets.md.
+#include "mds/state/namespace/buckets/key_index.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/inodes.h"
@@ -27,13 +28,17 @@ Result<Outcome> run(const BeginExportOp& op, const Command& /*command*/, Txn& tx
   if (record.exportId == 0) record.exportId = op.attempt;
   record.attempt = op.attempt;
   putOrigin(txn, op.inode, record);
+  noteExportBegun(txn, planned, record.exportId);
   return Outcome{.inode = op.inode, .value = record.exportId};
 }
 
 Result<Outcome> run(const CommitExportOp& op, const Command& /*command*/, Txn& txn) {
   const auto file = findInode(txn, op.inode);
   auto record = findOrigin(txn, op.inode);
-  if (!file || !record) return Errno(ESTALE);
+  if (!file || !record) {  // The next file of that name may overwrite the object.
+    noteExported(txn, op.origin, op.exportId);
+    return Outcome{.error = ESTALE};
+  }
   if (!isValid(op.origin) || op.origin.etag.empty()) return Errno(EINVAL);
   if (op.exportId == 0 || op.exportId != record->exportId) {
     const bool isRepeated = record->exported && record->origin == op.origin;
@@ -42,6 +47,7 @@ Result<Outcome> run(const CommitExportOp& op, const Command& /*command*/, Txn& t
   const bool hasSameSize = op.origin.sizeBytes == file->attributes.sizeBytes;
   if (!hasSameSize && isReleased(*file)) return Errno(EINVAL);
 
+  if (record->origin != op.origin) record->pinnedUntilSeconds = 0;
   record->origin = op.origin;
   record->exported = true;
   if (op.attempt != 0 && op.attempt == record->attempt) {
@@ -54,6 +60,7 @@ Result<Outcome> run(const CommitExportOp& op, const Command& /*command*/, Txn& t
     record->dirty = record->dirty || !hasSameSize;
   }
   putOrigin(txn, op.inode, *record);
+  noteExported(txn, op.origin, op.exportId);
   return Outcome{.inode = op.inode};
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "mds/state/namespace/buckets/origins.h"
+#include "mds/state/namespace/buckets/unwritten.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
@@ -17,6 +18,8 @@
 
 namespace trainfs::mds {
 namespace {
+
+constexpr uint64_t kBatchedFillBytesMax = 16 * kMiB;
 
 bool isFillOf(const View& view, const InodeRecord& fill, SessionId session) {
   const auto& attributes = fill.attributes;
@@ -30,6 +33,29 @@ bool hasDataOfFill(const InodeRecord& file, const InodeRecord& fill) {
   const auto present = decodeLayoutOf(file), filled = decodeLayoutOf(fill);
   return present.generation == filled.generation &&
          (!striping::anyExists(filled) || present.source == fill.attributes.inode);
+}
+
+// Does what the report of an open file would. False: the data may not be where the layout says.
+bool noteFilled(Txn& txn, InodeRecord fill, const EndedFill& ended, SessionId session) {
+  const InodeId inode = fill.attributes.inode;
+  const uint64_t sizeBytes = ended.commit.origin.sizeBytes;
+  auto layout = decodeLayoutOf(fill);
+  if (layout.generation != ended.generation || layout.isShared() ||
+      sizeBytes > kBatchedFillBytesMax || !related(txn, Relation::kWriter, session, inode))
+    return false;
+  uint64_t coveredBytes = 0;
+  const auto plan = striping::split(inode, layout, {0, sizeBytes});
+  for (const auto& extent : plan.extents) {
+    auto& component = layout.components[extent.object.component];
+    component.exists.resize(component.chains.size());
+    component.exists[extent.object.stripe] = true;
+    coveredBytes += extent.lengthBytes;
+  }
+  if (coveredBytes != sizeBytes) return false;
+  fill.layout = striping::encodeLayout(layout);
+  fill.attributes.sizeBytes = sizeBytes;
+  putInode(txn, fill);
+  return true;
 }
 
 }  // namespace
@@ -89,8 +115,26 @@ Result<Outcome> run(const CommitFillOp& op, const Command& command, Txn& txn) {
   putOrigin(txn, op.inode, *record);
   // A writer that has died while the file was released has written nothing.
   unrelate(txn, Relation::kWriter, kMdsItself, op.inode);
-  if (isChanging(txn, op.inode)) markDirty(txn, op.inode);
+  if (isChanging(txn, op.inode)) noteWriter(txn, op.inode);
   return Outcome{.inode = op.inode};
+}
+
+// Both nested operations check everything before their first change.
+
+Result<Outcome> run(const BeginFillsOp& op, const Command& command, Txn& txn) {
+  for (const auto& each : op.fills) (void)run(each, command, txn);
+  return Outcome{};
+}
+
+Result<Outcome> run(const EndFillsOp& op, const Command& command, Txn& txn) {
+  for (const auto& each : op.fills) {
+    auto fill = findInode(txn, each.commit.fill);
+    if (!fill || !isFillOf(txn, *fill, command.session)) continue;
+    if (noteFilled(txn, *std::move(fill), each, command.session))
+      (void)run(each.commit, command, txn);
+    releaseHold(txn, command.session, each.commit.fill, command.now);
+  }
+  return Outcome{};
 }
 
 }  // namespace trainfs::mds

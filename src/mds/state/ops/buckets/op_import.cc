@@ -7,6 +7,7 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/namespace/buckets/imports.h"
+#include "mds/state/namespace/buckets/key_index.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/names.h"
@@ -46,7 +47,10 @@ Status importFile(const ImportOp& op, const ImportedFile& file, const Command& c
                   .newInode = file.newInode,
                   .layout = op.layout};
   create.layout.released = file.origin.sizeBytes > 0;
-  auto record = newInode(create, command, txn, *parent);
+  // A replacement needs no further inode. Its owners are set, and their quotas checked, below.
+  const bool takesOver = replaced && hasSafeBuckets(txn);
+  const Command asRoot{.session = command.session, .now = command.now};
+  auto record = newInode(create, takesOver ? asRoot : command, txn, *parent);
   if (!record) return record.error();
   auto& attributes = record->attributes;
   attributes.sizeBytes = file.origin.sizeBytes;
@@ -55,6 +59,7 @@ Status importFile(const ImportOp& op, const ImportedFile& file, const Command& c
   attributes.atime = attributes.mtime;
   const auto acls = replaced ? takePermissions(txn, *replaced, attributes)
                              : inheritAcls(txn, *parent, 0, *record);
+  if (takesOver) keepUnchargedOnlyForRoot(txn, attributes);
   const auto* before = replaced ? &replaced->attributes : nullptr;
   if (auto allowed = mayCharge(txn, command, before, &attributes); !allowed) return allowed;
 
@@ -66,7 +71,9 @@ Status importFile(const ImportOp& op, const ImportedFile& file, const Command& c
   txn.put(*key, encodeEntry(entryFor(*record)));
   addName(txn, *record, placeOfEntry(*key));
   putMadeInode(txn, *record, acls, command.now);
-  putOrigin(txn, file.newInode, {.origin = file.origin, .exported = file.exported});
+  // A refresh brings back the name of an exported file that was removed or renamed.
+  const bool exported = file.exported || isOwnExport(txn, file.origin, 0);
+  putOrigin(txn, file.newInode, {.origin = file.origin, .exported = exported});
   touchDirectory(txn, *parent, command.now);
   putInode(txn, *parent);
   logEntryChange(txn, command, ChangeType::kCreate, create, file.newInode);
@@ -94,6 +101,8 @@ Result<Outcome> run(const RemoveImportedOp& op, const Command& command, Txn& txn
   if (!file) return Errno(ESTALE);
   if (auto allowed = mayRemoveImported(txn, *file, op.origin, op.onlyReleased); !allowed)
     return allowed.error();
+  if (hasSafeBuckets(txn))
+    if (auto allowed = checkRemovalGuards(txn, *file, op); !allowed) return allowed.error();
   return run(op.unlink, command, txn);
 }
 

@@ -7,6 +7,7 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/buckets/origins.h"
+#include "mds/state/namespace/buckets/unwritten.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/privileges.h"
 #include "mds/state/ops/op_run.h"
@@ -74,6 +75,8 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
     txn.put(inodeKey(op.inode), after);
     charge(txn, &attributesBefore, &attributes, command.now);
   }
+  if (command.session != kMdsItself && (op.sizeBytes != 0 || op.mtime != Time{}))
+    noteWrite(txn, op.inode);
   if (!op.stillWriting) {
     unrelate(txn, Relation::kWriter, command.session, op.inode);
     logChange(txn, command, {.type = ChangeType::kClose, .target = op.inode});

@@ -2,6 +2,7 @@
 // else, so it is durable when it is answered, and in order with whatever sets the file's size.
 #include "mds/state/accounting/quota.h"
 #include "mds/state/namespace/buckets/origins.h"
+#include "mds/state/namespace/buckets/unwritten.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/privileges.h"
 #include "mds/state/ops/op_run.h"
@@ -35,6 +36,7 @@ Result<Outcome> run(const WriteOp& op, const Command& command, Txn& txn) {
   txn.put(dataKey(op.inode), data);
   charge(txn, &before, &attributes, command.now);
   putInode(txn, *record);
+  noteWrite(txn, op.inode);
   return Outcome{.inode = op.inode};
 }
 

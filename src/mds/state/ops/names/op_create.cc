@@ -5,6 +5,7 @@
 
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/model/protection.h"
+#include "mds/state/namespace/buckets/unwritten.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
@@ -55,8 +56,10 @@ Result<Outcome> openExisting(const CreateOp& op, const Command& command, Txn& tx
   if (existing->isDirectory()) return Errno(EISDIR);
   if (!existing->isRegular()) return Errno(EEXIST);
   if (op.writing && isSealEnforced(txn, existing->attributes)) return Errno(EROFS);
-  if (op.writing && command.session.value != 0)
+  if (op.writing && command.session.value != 0) {
+    guardCleanObjects(txn, inode);
     relate(txn, Relation::kWriter, command.session, inode);
+  }
   return Outcome{.inode = inode, .existed = true};
 }
 

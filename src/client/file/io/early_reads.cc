@@ -1,0 +1,196 @@
+#include "client/file/io/early_reads.h"
+
+#include <xxhash.h>
+
+#include <utility>
+
+#include "trainfs/base/logging.h"
+
+namespace trainfs::client {
+
+namespace {
+
+uint64_t checksumOfRead(std::span<const std::byte> data) {
+  return XXH3_64bits(data.data(), data.size());
+}
+
+bool hasOpenHandles(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.open.hasHandles();
+}
+
+bool hasOpenWriters(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.open.hasWriters();
+}
+
+void failHandlesOf(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  inode.failedCheck = {inode.records, {inode.id, kNoInode}};
+  ++inode.failedChecks;
+}
+
+// The unnamed file whose objects a restore has given to the file, until those are changed or moved.
+InodeId committedFillOf(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.layout ? inode.layout->source : kNoInode;
+}
+
+Time presentMtimeOf(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.present().mtime;
+}
+
+void forgetArrived(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  inode.arrived = nullptr;
+}
+
+}  // namespace
+
+// A writer could store unverified bytes, through a mapping or a partly written page.
+EarlyReads::Plan EarlyReads::plan(Inode& inode, FileRange range) {
+  if (const MutexLock lock(mutex_); unchecked_ >= kUncheckedMax) return {};
+  const MutexLock lock(inode.mutex);
+  const uint64_t sizeBytes = inode.present().sizeBytes;
+  if (!inode.isReleased() || inode.open.hasWriters() || sizeBytes <= kVerifiedFirstBytesMax ||
+      range.endBytes() >= sizeBytes)
+    return {};
+  // The file has been released again since, possibly with other data.
+  if (inode.arrived && inode.arrived->layout->generation <= inode.layout->generation)
+    inode.arrived = nullptr;
+  const auto missing = inode.arrived ? inode.arrived->firstMissing(range) : range.offsetBytes;
+  return {missing ? nullptr : inode.arrived, missing};
+}
+
+void EarlyReads::read(const Read& read, UpperCache& pages, Answer<Done> answer) {
+  auto done = [this, read, &pages, answer = std::move(answer)](Status status) {
+    if (status.errnoOrZero() == EINTR) return answer(status);
+    if (status) {
+      const Served served{{read.offsetBytes, read.into.size()},
+                          read.arrived->layout->source,
+                          checksumOfRead(read.into)};
+      // In this order: a new writer either shows here, or finds the unchecked read.
+      if (noteServed(read.inode, served, pages) && !hasOpenWriters(*read.inode))
+        return answer(status);
+    }
+    forgetArrived(*read.inode);  // the unnamed file has probably gone with its agent
+    if (read.transfer) read.transfer->rewind();
+    answer(Errno(kFileIsReleased));
+  };
+  reads_.readArrived(read.inode, *read.arrived, read.offsetBytes, read.into, std::move(done),
+                     read.transfer);
+}
+
+bool EarlyReads::noteServed(const InodePtr& inode, const Served& served, UpperCache& pages) {
+  const Time mtime = presentMtimeOf(*inode);
+  MutexLock lock(mutex_);
+  const auto [entry, isNew] = files_.try_emplace(inode.get());
+  if (isNew) entry->second = std::make_shared<File>(File{inode, &pages, mtime});
+  const FilePtr file = entry->second;
+  if (file->isChecking) return false;
+  file->served.push_back(served);
+  if (inode->records != nullptr && !file->records.contains(served.fill)) {
+    inode->records->raiseVersion(EarlyReadRecord::kFirstVersion);
+    file->records[served.fill] = {inode->records, {inode->id, served.fill}};
+  }
+  ++unchecked_;
+  inode->hasUncheckedReads = true;
+  lock.unlock();
+  if (isNew) watch(file);
+  return true;
+}
+
+std::vector<InodeId> EarlyReads::inherit(UpperCache& pages) {
+  std::vector<InodeId> unchecked;
+  for (const auto& record : io_.inodes.records()->take<EarlyReadRecord>()) {
+    unchecked.push_back(record->inode);
+    if (!io_.inodes.isOpen(record->inode)) continue;
+    const auto inode = io_.inodes.obtain(record->inode);
+    if (record->fill == kNoInode || !noteServed(inode, {.fill = record->fill}, pages))
+      failHandlesOf(*inode);
+  }
+  return unchecked;
+}
+
+void EarlyReads::watch(const FilePtr& file) {
+  {
+    const MutexLock lock(mutex_);
+    file->isChecking = false;
+  }
+  restores_.watch(
+      file->inode, [file] { return !hasOpenHandles(*file->inode); },
+      [this, file](Status restored) { onRestored(file, restored); });
+}
+
+void EarlyReads::onRestored(const FilePtr& file, Status restored) {
+  if (restored.errnoOrZero() == ESHUTDOWN) return;
+  {
+    const MutexLock lock(mutex_);
+    file->isChecking = true;
+  }
+  if (restored) return compareFrom(file, 0);
+  if (restored.error() != Errno(EINTR)) return fail(file, "its restore has failed");
+  // No handle is left to fail, unless a new one reads the pages before they are gone.
+  file->pages->invalidatePages(file->inode->id, [this, file] {
+    if (!hasOpenHandles(*file->inode)) return end(file);
+    watch(file);
+  });
+}
+
+// An agent commits only what it has verified. Bytes from an attempt that was not committed have to
+// equal the file's.
+void EarlyReads::compareFrom(const FilePtr& file, size_t index) {
+  const InodeId committed = committedFillOf(*file->inode);
+  while (index < file->served.size() && file->served[index].fill == committed) ++index;
+  if (index == file->served.size()) return end(file);
+  const Served served = file->served[index];
+  if (served.range.lengthBytes == 0)
+    return fail(file, "both that download and this client were restarted before the check");
+  auto buffer = std::make_shared<std::vector<std::byte>>(served.range.lengthBytes);
+  auto compare = [=, this](Result<size_t> bytes) {
+    if (bytes.errnoOrZero() == ESHUTDOWN) return;
+    if (bytes.errnoOrZero() == kFileIsReleased) return watch(file);
+    if (!bytes) return fail(file, "it cannot be read again for the check");
+    if (*bytes == buffer->size() && checksumOfRead(*buffer) == served.checksum) {
+      // A local read completes on this stack.
+      io_.alarms.after({}, [=, this] { compareFrom(file, index + 1); });
+    } else if (committedFillOf(*file->inode) == kNoInode &&
+               presentMtimeOf(*file->inode) != file->mtime) {
+      // The file was rewritten under its readers, which is no error.
+      file->pages->invalidatePages(file->inode->id, [this, file] { end(file); });
+    } else {
+      fail(file, "that download was corrupt");
+    }
+  };
+  reads_.read(file->inode, served.range.offsetBytes, *buffer, std::move(compare));
+}
+
+// A handle that is opened before the pages are gone can read them, so it fails too.
+void EarlyReads::fail(const FilePtr& file, const char* reason) {
+  spdlog::error(
+      "inode {:#x}: parts of it were read during its download, and {}; its open descriptors now "
+      "fail with EIO",
+      file->inode->id.value, reason);
+  file->pages->invalidatePages(file->inode->id, [this, file] {
+    failHandlesOf(*file->inode);
+    end(file);
+  });
+}
+
+void EarlyReads::end(const FilePtr& file) {
+  forgetArrived(*file->inode);
+  const MutexLock lock(mutex_);
+  files_.erase(file->inode.get());
+  unchecked_ -= file->served.size();
+  file->inode->hasUncheckedReads = false;
+  file->records.clear();
+}
+
+bool EarlyReads::isChecking(const Inode& inode) {
+  const MutexLock lock(mutex_);
+  const auto found = files_.find(&inode);
+  return found != files_.end() && found->second->isChecking;
+}
+
+}  // namespace trainfs::client
