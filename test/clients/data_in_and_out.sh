@@ -22,10 +22,12 @@ block() {
       s,^#(endpoint = \"?)https://s3.example.org,\1$s3_proxy,; s/^provider = AWS/provider = Other/" |
     grep . || fail "the page has no code with '$1'"
 }
+# Each block gets a fresh shell. $WORK/system stands for the root directory.
 follow() {
   local lines
   lines=$(block "$1")
-  env -u AWS_SHARED_CREDENTIALS_FILE -u TRAINFS_BUILD HOME="$WORK/home" PATH="${tfs%/*}:$PATH" bash -exo pipefail -c "$lines"
+  env -i HOME="$WORK/home" PATH="$WORK/system/usr/local/bin:$WORK/bin:/usr/local/bin:/usr/sbin:/usr/bin" \
+    AWS_EC2_METADATA_DISABLED=true TRAINFS_KEY_DIR="$TRAINFS_KEY_DIR" ${TRAINFS_KEY:+"TRAINFS_KEY=$TRAINFS_KEY"} bash -exo pipefail -c "$lines"
 }
 released() { "$tfs" find "$mnt/texts" -L released | wc -l; }
 
@@ -45,6 +47,20 @@ cp -rL /usr/share/common-licenses texts/
 cp /usr/lib/python3/dist-packages/tqdm/*.py texts/train/
 put_tree texts/ texts
 objects=$(find texts -type f -size +0 | wc -l)
+
+echo "-- the quickstart puts tfs on the PATH, and hides no installation"
+provide_tfs() { # ROOT
+  PYTHONPATH=$ROOT/tools/dev python3 -Bc 'import sys, pathlib, quickstart_path
+print(quickstart_path.provide_tfs(sys.argv[1], pathlib.Path(sys.argv[2])))' "$WORK/build/tools/tfs/tfs" "$WORK/$1"
+}
+provide_tfs system
+grep -qF "$(sed -n 2p system/usr/local/bin/tfs)" "$ROOT/packaging/tarball/setup" || fail "a tarball would not replace the script"
+provide_tfs "later package"
+install -D /bin/echo "later package/usr/bin/tfs"
+expect packaged "later package/usr/local/bin/tfs" packaged
+install -D /bin/echo installed/usr/local/bin/tfs
+provide_tfs installed
+cmp /bin/echo installed/usr/local/bin/tfs
 
 echo "-- three commands and one file"
 block '[bucket.corpus]' >bucket.toml

@@ -6,6 +6,7 @@ Run it as root. It installs missing dependencies, builds trainfs, starts a clust
 and 4 OSTs in DIR (default: /var/lib/trainfs-quickstart) and mounts it at PATH (default: /mnt/trainfs). It then
 copies in text files from Debian's installed packages and trains a small byte-level language model on them
 with PyTorch. A second run reuses the cluster and the data, and only trains.
+Unless trainfs is installed, it creates /usr/local/bin/tfs, which runs the tfs of this build.
 On any Linux other than Debian 12 or 13, such as Ubuntu or RHEL, the compiler and PyTorch are installed into a minimal
 Debian system (see tools/in-debian --help). The cluster and the mount still run on this machine.
 `tools/minicluster down DIR` stops the cluster, and `rm -r DIR` removes it.
@@ -19,6 +20,7 @@ import sys
 
 import quickstart_estimate
 from quickstart_corpus import LEAST_MIB
+from quickstart_path import provide_tfs
 
 TOOLS = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
 BUILD = os.path.join(os.path.dirname(TOOLS), "build")
@@ -65,6 +67,7 @@ def main():
     announce_duration()
     step("Installing missing dependencies and building")
     run("env", "TARGETS=cluster_programs", os.path.join(TOOLS, "build"))
+    print(provide_tfs(TFS), flush=True)
     step("Starting a cluster: 1 MDS, 4 OSTs, mounted at " + args.mount)
     os.makedirs(os.path.dirname(os.path.realpath(args.dir)), exist_ok=True)
     is_new = not os.path.exists(os.path.join(args.dir, "minicluster.json"))
