@@ -7,9 +7,9 @@ final_checks    what must hold at the end
 
 steps, actions, *_actions, faults, *_faults, clients        the kinds that a seed chooses from, one class each
 trees, slots, homes, tree_builder, worker, views, manifest  the workloads and their models
-linked, linked_model                                        those of a directory that is linked to a bucket
+bucket/                                                     those of directories that are linked to a bucket
 caching/, losses/                                           those for stale caches, and for evictions and unmounts
-cluster, disks, network, machine, buckets                   the cluster, and what it runs on
+cluster, disks, network, machine                            the cluster, and what it runs on
 """
 
 import sys

@@ -23,6 +23,7 @@ from pathlib import Path
 
 from . import ROOT, machine
 from .base import Failure
+from .bucket import results as bucket_results
 from .losses.faults import OUTCOMES, JobFault
 from .plan import COVERING_SEEDS, FAMILIES, KINDS, Plan, allowed_kinds
 from .run import Run
@@ -32,7 +33,7 @@ EXAMPLES = """examples:
   tools/soak --seeds 20
   tools/soak --seed 17 --verbose --hold
   tools/soak --without faults,actions --with dead-disk,snapshot
-  tools/soak --with buckets
+  tools/soak --seeds 10 --with buckets
 """
 
 
@@ -176,6 +177,8 @@ def run_seeds(options):
     print_kinds(lambda kind: counts[kind.name] and f"{kind.name}={counts[kind.name]}")
     if any(counts[kind.name] for kind in JobFault.kinds()):
         print_wrapped("losses", " ".join(f"{name}={counts[name]}" for name in OUTCOMES))
+    if any(counts[name] for name in bucket_results.OUTCOMES):
+        print_wrapped("kept data", " ".join(f"{name}={counts[name]}" for name in bucket_results.OUTCOMES))
     if failed := [str(seed) for seed, result in results.items() if result is None]:
         raise Failure(f"{len(failed)} of {len(results)} seeds failed: {','.join(failed)}")
     missing = [kind.name for kind in allowed_kinds(options) if not counts[kind.name]]

@@ -4,6 +4,7 @@ A command may fail while a fault disturbs the cluster. The action then does not 
 """
 
 import errno
+import math
 import os
 import re
 import time
@@ -174,7 +175,11 @@ class MigrateDirectory(Migration):
 class RestartClient(FileAction):
     def perform(self):
         with self.run.claim_mount(self.random) as name:
-            self.tfs("client", "restart", self.run.dir / name)
+            self.run.restarting_until.value = math.inf
+            try:
+                self.tfs("client", "restart", self.run.dir / name)
+            finally:
+                self.run.restarting_until.value = time.monotonic()
 
 
 class Bench(FileAction):

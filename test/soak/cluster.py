@@ -114,6 +114,14 @@ class Cluster:
     def await_health(self):
         self.tfs("health", "--wait", TIMEOUT_SECONDS)
 
+    def leaders(self, mdt: int) -> list[str]:
+        replicas = self.query("mds", "status")
+        addresses = [
+            each["address"] for each in replicas if each["mdt"].endswith(f"{mdt:04x}") and each["role"] == "leader"
+        ]
+        nodes = json.loads((self.dir / "minicluster.json").read_text())["nodes"]
+        return [name for name in self.mdss if f"{nodes[name]['host']}:{nodes[name]['port'] + mdt}" in addresses]
+
     def pid(self, name):
         """For a mount, this is the client and not its supervisor."""
         return int(self.minicluster("pid", name)) if name.endswith("-mount") else self._started_pid(name)

@@ -7,12 +7,15 @@ import time
 
 import replicas
 
-from . import bucket_actions, linked, manifest, slots
+from . import manifest, slots
 from .base import CommandFailed, Failure, execute, wait_until_none
+from .bucket import actions as bucket_actions
+from .bucket import linked
 from .clients import Mount
 
 FRESH_MOUNT = "fresh-mount"
 TIME_ERROR_SECONDS_MAX = 60
+STAYS = f"(export it first|{bucket_actions.NOT_CURRENT})"
 EXIT_LOST = 3  # of minicluster
 
 
@@ -55,11 +58,12 @@ def linked_files_equal_the_bucket(run):
     top = run.dir / FRESH_MOUNT / linked.DIRECTORY
     for path, allowed in run.linked_copies.items():
         bucket_actions.check_copy(run.dir / FRESH_MOUNT / path, allowed)
-    _transfer_all("export", top, "conflict")
     for _ in range(2):  # The first may join an older one.
         bucket_actions.refresh(run)
+    _transfer_all("export", top, "conflict")
+    bucket_actions.refresh(run)
     statuses = _statuses(top)
-    _transfer_all("release", top, "export it first")
+    _transfer_all("release", top, STAYS)
     for state in map(json.loads, execute("tfs", "hsm_state", "--json", *statuses).splitlines()):
         if not state["released"] and statuses[state["path"]][1] and f"/{linked.BOTH}" not in state["path"]:
             raise Failure(f"this file is not released: {state}")
@@ -67,7 +71,7 @@ def linked_files_equal_the_bucket(run):
     run.linked.call("check_bucket", bucket_actions.digests(top))
     if (found := _project_usage(top)) > usage:  # Removed files may have counted before.
         raise Failure(f"restores have raised the quota usage of {top} from {usage} to {found} bytes")
-    _transfer_all("release", top, "export it first")
+    _transfer_all("release", top, STAYS)
     if changed := [path for path, status in _statuses(top).items() if statuses.get(path) != status]:
         raise Failure(f"releases and restores have changed the inode, size or times of {' '.join(changed)}")
 

@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import math
+import multiprocessing
 import os
 import threading
 import time
@@ -12,15 +13,18 @@ from pathlib import Path
 
 from tree_view import USER
 
-from . import buckets, final_checks, machine, slots
+from . import final_checks, machine, slots
 from .actions import Action, ClusterAction, FileAction, Incomplete
 from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, timestamp, wait_until_none
-from .bucket_actions import Refresh, Transfer
+from .bucket import shards, store
+from .bucket.actions import Refresh, Transfer
+from .bucket.job import Job
+from .bucket.linked import Linked
+from .bucket.shortage import Shortage
 from .caching.warm_tree import WarmTree
 from .clients import JOB_MOUNT, RIVAL_MOUNT, Client, Mount
 from .cluster import RACKS, Cluster
 from .faults import Fault
-from .linked import Linked
 from .private_actions import PrivateAction
 from .trees import Dataset, Tree
 from .worker import Worker
@@ -40,8 +44,9 @@ class Run:
         self.workers, self.trees, self.dataset, self.versions = [], [], None, None
         self.copies = {}  # the manifests of snapshots and clones, by path in the file system
         self.backups = None  # the seed's Backups, from the first one on
-        self.bucket = buckets.Bucket(self.cluster) if plan.needs("bucket") else None
+        self.bucket = store.Bucket(self.cluster) if plan.needs("bucket") else None
         self.linked, self.linked_backups = None, None  # the worker in the linked directory, and its Backups
+        self.bucket_job = None  # the worker that exports checkpoints
         self.linked_copies = {}  # as `copies`, with the digests that each file can have
         self.refreshing, self.refresh_has_failed = threading.Lock(), False
         self.counts, self.numbers = Counter(), itertools.count()
@@ -51,7 +56,9 @@ class Run:
         self.excused = []  # for each period in which clients may fail: its start, its end, and the reasons by client
         self.claimed, self.claims_changed = set(), threading.Condition()
         self.unsynced_writes = threading.Lock()  # An action holds it until it has synced what it writes.
-        self.load_ends, self.disturbed_until, self.last_event = math.inf, 0, 0
+        self.load_ends, self.last_event = math.inf, 0
+        self.disturbed_until = multiprocessing.RawValue("d", 0)  # Workers read it too.
+        self.restarting_until = multiprocessing.RawValue("d", 0)  # likewise, for restart-client
 
     def perform(self):
         """Returns how often each kind has completed."""
@@ -129,12 +136,12 @@ class Run:
         return self.claim(names, random)
 
     def disturbed_since(self, moment):
-        return moment < self.disturbed_until
+        return moment < self.disturbed_until.value
 
     def _set_up(self):
         self.say(f"seed {self.plan.seed}: {self.plan}")
         if self.bucket:
-            buckets.install(self.cluster.logs)
+            store.install(self.cluster.logs)
         machine.isolate(self.cluster.logs)
         machine.mount_tmpfs(self.dir)
         machine.publish_program("tfs", self.dir / "bin")
@@ -157,8 +164,10 @@ class Run:
         users = [Worker(slots.SlotUser(number, next(writers), self)) for number in range(slots.WRITERS)]
         self.workers = [*self.trees, self.dataset, *users, Worker(WarmTree("warm", self))]
         if self.bucket:
-            self.linked = Worker(Linked(self))
-            self.workers.append(self.linked)
+            self.linked, self.bucket_job = Worker(Linked(self)), Worker(Job(self))
+            self.workers += self.linked, self.bucket_job
+        if self.plan.enabled(shards.DownloadFault):
+            shards.link(self)
         os.umask(0o022)
 
     def _configure(self, random):
@@ -203,7 +212,7 @@ class Run:
         self.call_workers("pause", -1)
         self.say("the load begins")
         self.load_ends = time.monotonic() + self.plan.seconds
-        families = FileAction, ClusterAction, PrivateAction, Transfer, Refresh
+        families = FileAction, ClusterAction, PrivateAction, Transfer, Refresh, Shortage
         threads = [self._spawn(self._act, family) for family in families]
         self._inject_faults()
         for thread in threads:
@@ -231,14 +240,14 @@ class Run:
         kinds, overtime_attempts = self.plan.enabled(family), Counter()
         while kinds:
             random.shuffle(kinds)
-            for kind in sorted(kinds, key=lambda kind: not self._is_due(kind)):
+            for kind in sorted(kinds, key=lambda kind: not self.is_due(kind)):
                 rest = random.uniform(0, min(longest_rest_seconds, self.plan.seconds / 10))
                 time.sleep(max(0, min(rest, self.load_ends - time.monotonic())))
                 if self.errors:
                     return
                 if time.monotonic() < self.load_ends:
                     yield kind
-                elif not self._is_due(kind):
+                elif not self.is_due(kind):
                     kinds.remove(kind)
                 elif overtime_attempts[kind] < TIMEOUT_SECONDS // 10:
                     time.sleep(overtime_attempts[kind])
@@ -247,7 +256,7 @@ class Run:
                 else:
                     raise Failure(f"{kind.name} never completes")
 
-    def _is_due(self, kind):
+    def is_due(self, kind):
         return kind in self.plan.required and not self.counts[kind.name]
 
     def _occur(self, kind, seed):
@@ -279,7 +288,7 @@ class Run:
                 self._heal()
             elif random.random() < 0.3:
                 kinds.append(random.choice(companions))
-            self.disturbed_until = math.inf
+            self.disturbed_until.value = math.inf
             with self._extending_load(kind):
                 for thread in [self._spawn(self._occur, each, random.random()) for each in kinds]:
                     thread.join()
@@ -290,14 +299,14 @@ class Run:
     @contextlib.contextmanager
     def _extending_load(self, kind: type[Fault]) -> Iterator[None]:
         left = self.load_ends - time.monotonic()
-        if extends := kind.extends_load and left > 0 and self._is_due(kind):
+        if extends := kind.extends_load and left > 0 and self.is_due(kind):
             self.load_ends += TIMEOUT_SECONDS  # The actions go on meanwhile.
         yield
         if extends:
             self.load_ends = time.monotonic() + left
 
     def _heal(self):
-        if self.disturbed_until == math.inf and not self.errors:
+        if self.disturbed_until.value == math.inf and not self.errors:
             self.cluster.await_health()
             self.say("the cluster is healthy")
-            self.disturbed_until = time.monotonic() + AFTERMATH_SECONDS
+            self.disturbed_until.value = time.monotonic() + AFTERMATH_SECONDS

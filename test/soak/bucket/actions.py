@@ -1,25 +1,26 @@
-"""What users do with the linked directory of linked.py, and the faults of its agents and its bucket."""
+"""What users do with the linked directory of linked.py."""
 
 import json
-import os
 import re
-import signal
 
 from tree_view import USER
 
-from . import buckets, linked
-from .actions import COPIES_KEPT, Action, FileAction, Incomplete, Migration
-from .backup_actions import BackupAction, Backups
-from .base import CommandFailed, Failure, execute
-from .faults import Fault, Outage
+from ..actions import COPIES_KEPT, Action, FileAction, Incomplete, Migration
+from ..backup_actions import BackupAction, Backups
+from ..base import CommandFailed, Failure, execute
+from . import linked, store
+from .linked import BOTH, OURS, THEIRS
 
+NOT_CURRENT = "no longer the current version"
 # Why a command may fail for one file, because the load or a refresh works on it.
 GONE = "No such file|Stale file handle"
 RACES = {
     "load": GONE,
-    "release": f"{GONE}|open for writing|export it first|being moved|no longer the current version",
-    "export": rf"{GONE}|open for writing|changed during the export|/{linked.BOTH}\d.*(conflict|deleted during)",
+    "release": rf"{GONE}|open for writing|export it first|being moved|/{BOTH}\d.*{NOT_CURRENT}",
+    "export": rf"{GONE}|open for writing|changed during the export|/({BOTH}|{THEIRS})\d.*(conflict|deleted)",
 }
+# The versions of a copy also become old through exports. results.py judges each refusal exactly.
+COPY_RACES = rf"{RACES['release']}|/({OURS}|{THEIRS}|{BOTH}).*({NOT_CURRENT}|exported over its object)"
 
 
 def transfer(verb, path, prefix=(), races=None):
@@ -95,7 +96,7 @@ def refresh(run):
     """After a command that has failed, the next one can join its task, whose listing is older."""
     puts = run.linked.call("count_puts")
     may_join, run.refresh_has_failed = run.refresh_has_failed, True
-    run.cluster.tfs("bucket", "refresh", buckets.NAME)
+    run.cluster.tfs("bucket", "refresh", store.NAME)
     run.refresh_has_failed = False
     if not may_join:
         run.linked.call("refreshed", puts)
@@ -116,7 +117,7 @@ class LinkedCopy(FileAction):
         copies = self.run.linked_copies
         copies[path] = allowed
         if self.random.random() < 0.5:
-            transfer("release", self.mount / path)
+            transfer("release", self.mount / path, races=COPY_RACES)
         if len(copies) > COPIES_KEPT // 2:
             path = self.random.choice(list(copies))
             check_copy(self.mount / path, copies[path])
@@ -164,47 +165,3 @@ class MigrateLinked(Migration):
     def perform(self):
         path = self.mount / linked.DIRECTORY / self.random.choice(linked.FOLDERS)
         self.migrate("--quiet", "--force", "--block", *self.layout(), path)
-
-
-class KillAgent(Outage):
-    needs = ("bucket",)
-    share = 0.6
-
-    def victim(self):
-        return self.claim(buckets.AGENTS)
-
-
-class PauseAgent(Fault):
-    needs = ("bucket",)
-
-    def perform(self):
-        with self.claim(buckets.AGENTS) as name:
-            pid = self.cluster.pid(name)
-            os.kill(pid, signal.SIGSTOP)
-            self.last(name)
-            os.kill(pid, signal.SIGCONT)
-
-
-class BucketFault(Fault):
-    """Reads must wait, and not fail. buckets.sh describes the proxy's actions."""
-
-    needs = ("bucket",)
-
-    def perform(self):
-        with self.claim([buckets.NAME]):
-            action = self.random.choice(self.actions)
-            self.run.bucket.call("s3_fault", action)
-            self.last(action)
-            self.run.bucket.call("s3_clear")
-
-
-class UnreachableBucket(BucketFault):
-    actions = ("refuse", "hold")
-
-
-class ThrottledBucket(BucketFault):
-    actions = ("throttle", "fail")
-
-
-class BrokenReplies(BucketFault):
-    actions = ("break", "stall", "lose-reply", "hold-reply")

@@ -1,18 +1,14 @@
 """The model of one name in a linked directory, and of its key in the bucket.
 
 Exports and refreshes run beside the workload, so the model has all states that the file can be in. A read selects among
-them. A refresh may replace a changed file only after the bucket has got its data, so no write can be lost.
+them. A refresh never replaces or removes a file that was changed here, even after its export.
 """
 
-import hashlib
 from typing import NamedTuple
 
-from .base import Failure
-from .trees import difference
-
-
-def digest(data):
-    return None if data is None else hashlib.md5(data).hexdigest()
+from ..base import Failure
+from ..trees import difference
+from .store import digest
 
 
 class State(NamedTuple):
@@ -34,9 +30,7 @@ class LinkedFile:
 
     def possible(self):
         """The known states, and what refreshes can have made of them by now."""
-        outdated = [state for state in self.states if state.base < len(self.puts) - 1]
-        stored = self.bucket.history(self.key)[0] if any(state.is_changed for state in outdated) else ()
-        bases = [state.base for state in outdated if not state.is_changed or digest(state.data) in stored]
+        bases = [state.base for state in self.states if not state.is_changed]
         newer = range(min(bases, default=len(self.puts)) + 1, len(self.puts))
         return self.states | {State(self.puts[index], index) for index in newer}
 
@@ -56,11 +50,10 @@ class LinkedFile:
             raise Failure("\n  ".join([f"{reader} has read {self.key} in none of its possible states:", *lines]))
 
     def change(self, function, creates):
-        self.states = {
-            State(function(state.data or b""), state.base, is_changed=True)
-            for state in self.possible()
-            if creates or state.data is not None
-        }
+        """A call that leaves the same bytes may or may not count as a change."""
+        changed = {state: function(state.data or b"") for state in self.possible() if creates or state.data is not None}
+        self.states = {State(data, state.base, is_changed=True) for state, data in changed.items()}
+        self.states |= {state for state, data in changed.items() if data == state.data}
         if not self.states:
             raise Failure(f"{self.key} could be opened, but should not exist")
 
@@ -73,7 +66,8 @@ class LinkedFile:
             self.states = {state for state in self.possible() if state.is_changed or state.base == puts - 1}
 
     def may_conflict(self):
-        return any(state.is_changed and state.base < len(self.puts) - 1 for state in self.states)
+        is_outdated = any(state.is_changed and state.base < len(self.puts) - 1 for state in self.states)
+        return is_outdated and self.puts[-1] is not None
 
     def check_history(self):
         """Each put is still there. Any other version is a state of the file, and hides only what that came from."""

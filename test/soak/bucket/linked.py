@@ -1,6 +1,6 @@
 """A workload in which all clients take turns in a linked directory, and objects change in its bucket.
 
-The name of a file says which side changes it. bucket_actions.py exports, releases and refreshes meanwhile.
+The name of a file says which side changes it. actions.py exports, releases and refreshes meanwhile.
 """
 
 import os
@@ -9,18 +9,19 @@ import time
 from compared_trees import short
 from tree_view import MAPPED_BYTES, USER, Refused
 
-from . import buckets
-from .base import Failure, execute
-from .linked_model import LinkedFile, digest
-from .steps import Picker, Step
-from .views import content
-from .worker import Workload
+from ..base import Failure, execute
+from ..steps import Picker, Step
+from ..views import content
+from ..worker import Workload
+from . import store
+from .linked_model import LinkedFile
+from .store import digest
 
 DIRECTORY = "linked"
 FOLDERS = "near", "far", "striped"
 FIXED, OURS, THEIRS, BOTH = "fixed", "ours", "theirs", "both"
 NAMES = {FIXED: 1, OURS: 2, THEIRS: 2, BOTH: 3}  # in each folder
-LARGE, LARGE_BYTES = "near/fixed-large", 9 << 20  # It takes two range requests.
+LARGE, LARGE_BYTES = "near/fixed-large", (16 << 20) + 300_000  # Its reads return before its restore ends.
 PROJECT = 19_999
 MISSING = Refused("ENOENT")
 HELD, BRIEF = "held", "brief"  # slots
@@ -49,14 +50,28 @@ class ReadLinkedRange(LinkedStep):
     weight = 4
 
     def perform(self, linked):
-        file = linked.files[LARGE] if linked.random.random() < 0.2 else linked.file(FIXED, OURS)
+        return self.read(linked, linked.file(FIXED, OURS), parts=1)
+
+    def read(self, linked, file, parts):
         if not linked.open(BRIEF, file, os.O_RDONLY):
             return False
         try:
-            linked.read_part("pread", BRIEF, file)
+            for _ in range(parts):
+                linked.read_part("pread", BRIEF, file)
         finally:
             linked.call("close", BRIEF)
         return True
+
+
+class ReadLargeLinked(LinkedStep):
+    """Its restore goes on beside the next steps, actions and faults."""
+
+    weight = 0.4
+    read = ReadLinkedRange.read
+
+    def perform(self, linked):
+        linked.large_opened_at = time.monotonic()
+        return self.read(linked, linked.files[LARGE], parts=linked.random.randint(1, 4))
 
 
 class ReadHeldLinked(LinkedStep):
@@ -171,13 +186,16 @@ class Linked(Workload):
     def __init__(self, run):
         super().__init__(DIRECTORY, run)
         self.clients, self.bucket = {client.name: client for client in run.clients}, run.bucket
+        self.objects = store.Prefix(store.NAME)
         self.steps = [kind() for kind in run.plan.enabled(LinkedStep)]
         self.pick = Picker(self.random, with_set_id=False)
         self.client, self.views = None, {}
+        self.disturbed_since, self.restarting_until = run.disturbed_since, run.restarting_until
+        self.large_opened_at = None  # in this step
         self.held = {}  # the file, by client and kind of read
         self.unsynced = set()  # clients and files
         self.inodes = {}  # by key
-        self.files = {key: LinkedFile(key, data, self.bucket) for key, data in self._first_objects()}
+        self.files = {key: LinkedFile(key, data, self.objects) for key, data in self._first_objects()}
         self._link(run)
 
     def _first_objects(self):
@@ -202,8 +220,8 @@ class Linked(Workload):
         for key, file in self.files.items():
             if file.puts[0] is not None:
                 (objects / key).write_bytes(file.puts[0])
-        self.bucket.call("put_tree", "", objects)
-        execute("tfs", "bucket", "link", "--merge", top, buckets.NAME)
+        self.objects.put_tree(objects)
+        execute("tfs", "bucket", "link", "--merge", top, store.NAME)
 
     def begin(self):
         super().begin()
@@ -220,8 +238,8 @@ class Linked(Workload):
 
     def known(self, file):
         """The data of a file whose object only exports change."""
-        (state,) = file.states
-        return state.data
+        (data,) = {state.data for state in file.states}
+        return data
 
     def step(self):
         self.client = self.random.choice(list(self.clients))
@@ -233,6 +251,7 @@ class Linked(Workload):
         except Excused:
             self.note("-- allowed")
             self._drop_handles(self.client)
+        self.large_opened_at = None
 
     def call(self, *call, allowed=()):
         self.note(f"{self.client} {call[0]}{short(call[1:])}")
@@ -241,8 +260,16 @@ class Linked(Workload):
             errors = self.allowed_errors.get(self.client, ())
             if found.error in errors or (errors and call[0] == "load" and found.error == "EFAULT"):
                 raise Excused
+            if found.error == "EIO" and self._may_fail_early_reads():
+                raise Excused
             raise Failure(f"{call[0]}{short(call[1:])} by {self.client} returned {found}")
         return found
+
+    def _may_fail_early_reads(self) -> bool:
+        """Their handle fails if the restore fails, or if the client restarts and a fault repeats the download."""
+        if (began := self.large_opened_at) is None:
+            return False
+        return bool(self.allowed_errors) or (began < self.restarting_until.value and self.disturbed_since(began))
 
     def open(self, slot, file, flags):
         """Returns whether the file exists."""
@@ -319,7 +346,7 @@ class Linked(Workload):
 
     def check_bucket(self, found):
         """`found` has the digest of each file, after an export and a refresh."""
-        if unexpected := (found.keys() | set(self.bucket.call("list_objects").split())) - {*self.files, buckets.PROBE}:
+        if unexpected := (found.keys() | self.objects.current_keys()) - self.files.keys():
             raise Failure(f"unexpected files or objects: {' '.join(unexpected)}")
         if (deletions := int(self.bucket.call("s3_count", "delete"))) != 0:
             raise Failure(f"the agents have sent {deletions} requests to delete an object")
