@@ -134,7 +134,7 @@ save made <large
 "$tfs" setstripe -E 64K -L mdt -E -1 "$data/small"
 save small <<<small
 for name in imported made small; do
-  use $name 'pages[-1]'
+  use $name 'pages[-1], os.ftruncate(fd, before.st_size), os.posix_fallocate(fd, 0, before.st_size)'
   until_true 30 release $name
   for change in 'pages[-1] ^= 1' 'os.pwrite(fd, b"xyz", len(pages) - 3)' 'os.ftruncate(fd, 1); os.ftruncate(fd, len(pages))'; do
     use $name "$change"

@@ -197,7 +197,9 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
   touch(txn, attributes, command.now);
   charge(txn, &before, &attributes, command.now);
   putInode(txn, *record);
-  if (cut || grows || (op.mask & kSetSize)) markDirty(txn, op.inode);
+  if (cut || attributes.sizeBytes != before.sizeBytes ||
+      ((grows || (op.mask & kSetSize)) && !hasSafeBuckets(txn)))
+    markDirty(txn, op.inode);
   if (cut) txn.erase(truncationKey(op.inode));
   if (auto type = changeType(op.mask)) logChange(txn, command, {.type = *type, .target = op.inode});
   return Outcome{.inode = op.inode};
