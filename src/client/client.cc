@@ -83,6 +83,9 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
         afterAbandoned(inode, std::move(next));
       }) {
   inodes_.onUnkept([this](InodeId inode) { upper_->invalidatePagesLater(inode); });
+  files_.earlyReads().setDropPages([this](InodeId inode, std::function<void()> done) {
+    upperCache().invalidatePages(inode, std::move(done));
+  });
   if (softTimeout_) files_.restores().setTimeout(*softTimeout_);
   activity_->losses().watch(lostChanges_);
   data_->onStaleSession([this] { mds_->checkSession(); });

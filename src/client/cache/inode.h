@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/base/arrived_data.h"
 #include "client/base/ordered_access.h"
-#include "client/cache/arrived_data.h"
 #include "client/cache/forgotten.h"
 #include "client/cache/held_write.h"
 #include "client/cache/layout_guard.h"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "client/cache/arrived_data.h"
+#include "client/base/arrived_data.h"
 #include "client/mds/mds_client.h"
 
 namespace trainfs::client {

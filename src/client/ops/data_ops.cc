@@ -112,7 +112,7 @@ void readReleased(const HandleReadPtr& read, bool dropsPages) {
   const auto& request = read->request;
   read->earlyReads().read(
       {read->inode, plan.arrived, request.offsetBytes, request.buffer, request.transfer},
-      read->call->client().upperCache(), std::move(done));
+      std::move(done));
 }
 
 void finishRead(const HandleReadPtr& read, const Result<ReadAhead::Parts>& parts, bool dropsPages) {

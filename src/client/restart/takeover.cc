@@ -179,8 +179,7 @@ void Takeover::finish(std::chrono::milliseconds entriesLast) {
     client.inheritedCaches().add();
     client.alarms().after(entriesLast, [&client] { client.inheritedCaches().settled(); });
   }
-  for (const InodeId id : client.files().earlyReads().inherit(client.upperCache()))
-    uncovered_.push_back(id);
+  for (const InodeId id : client.files().earlyReads().inherit()) uncovered_.push_back(id);
   if (keepsCaches_) {
     client.coherence().allow(coherenceVersion_);
     client.upperCache().invalidate({.data = std::move(uncovered_)},

@@ -243,8 +243,10 @@ func TestStrayRefusalDoesNotTurnTheCheckOff(t *testing.T) {
 					o.serve(w, r)
 				}
 			})
-			if o.download(t, bucket, &memorySink{}) == nil || o.download(t, bucket, &memorySink{}) == nil {
-				t.Error(status, stray)
+			for range 2 {
+				if o.download(t, bucket, &memorySink{}) == nil {
+					t.Error(status, stray)
+				}
 			}
 		}
 	}

@@ -63,16 +63,15 @@ EarlyReads::Plan EarlyReads::plan(Inode& inode, FileRange range) {
   return {missing ? nullptr : inode.arrived, missing};
 }
 
-void EarlyReads::read(const Read& read, UpperCache& pages, Answer<Done> answer) {
-  auto done = [this, read, &pages, answer = std::move(answer)](Status status) {
+void EarlyReads::read(const Read& read, Answer<Done> answer) {
+  auto done = [this, read, answer = std::move(answer)](Status status) {
     if (status.errnoOrZero() == EINTR) return answer(status);
     if (status) {
       const Served served{{read.offsetBytes, read.into.size()},
                           read.arrived->layout->source,
                           checksumOfRead(read.into)};
       // In this order: a new writer either shows here, or finds the unchecked read.
-      if (noteServed(read.inode, served, pages) && !hasOpenWriters(*read.inode))
-        return answer(status);
+      if (noteServed(read.inode, served) && !hasOpenWriters(*read.inode)) return answer(status);
     }
     forgetArrived(*read.inode);  // the unnamed file has probably gone with its agent
     if (read.transfer) read.transfer->rewind();
@@ -82,11 +81,11 @@ void EarlyReads::read(const Read& read, UpperCache& pages, Answer<Done> answer) 
                      read.transfer);
 }
 
-bool EarlyReads::noteServed(const InodePtr& inode, const Served& served, UpperCache& pages) {
+bool EarlyReads::noteServed(const InodePtr& inode, const Served& served) {
   const Time mtime = presentMtimeOf(*inode);
   MutexLock lock(mutex_);
   const auto [entry, isNew] = files_.try_emplace(inode.get());
-  if (isNew) entry->second = std::make_shared<File>(File{inode, &pages, mtime});
+  if (isNew) entry->second = std::make_shared<File>(File{inode, mtime});
   const FilePtr file = entry->second;
   if (file->isChecking) return false;
   file->served.push_back(served);
@@ -101,13 +100,13 @@ bool EarlyReads::noteServed(const InodePtr& inode, const Served& served, UpperCa
   return true;
 }
 
-std::vector<InodeId> EarlyReads::inherit(UpperCache& pages) {
+std::vector<InodeId> EarlyReads::inherit() {
   std::vector<InodeId> unchecked;
   for (const auto& record : io_.inodes.records()->take<EarlyReadRecord>()) {
     unchecked.push_back(record->inode);
     if (!io_.inodes.isOpen(record->inode)) continue;
     const auto inode = io_.inodes.obtain(record->inode);
-    if (record->fill == kNoInode || !noteServed(inode, {.fill = record->fill}, pages))
+    if (record->fill == kNoInode || !noteServed(inode, {.fill = record->fill}))
       failHandlesOf(*inode);
   }
   return unchecked;
@@ -132,7 +131,7 @@ void EarlyReads::onRestored(const FilePtr& file, Status restored) {
   if (restored) return compareFrom(file, 0);
   if (restored.error() != Errno(EINTR)) return fail(file, "its restore has failed");
   // No handle is left to fail, unless a new one reads the pages before they are gone.
-  file->pages->invalidatePages(file->inode->id, [this, file] {
+  dropPages_(file->inode->id, [this, file] {
     if (!hasOpenHandles(*file->inode)) return end(file);
     watch(file);
   });
@@ -158,7 +157,7 @@ void EarlyReads::compareFrom(const FilePtr& file, size_t index) {
     } else if (committedFillOf(*file->inode) == kNoInode &&
                presentMtimeOf(*file->inode) != file->mtime) {
       // The file was rewritten under its readers, which is no error.
-      file->pages->invalidatePages(file->inode->id, [this, file] { end(file); });
+      dropPages_(file->inode->id, [this, file] { end(file); });
     } else {
       fail(file, "that download was corrupt");
     }
@@ -172,7 +171,7 @@ void EarlyReads::fail(const FilePtr& file, const char* reason) {
       "inode {:#x}: parts of it were read during its download, and {}; its open descriptors now "
       "fail with EIO",
       file->inode->id.value, reason);
-  file->pages->invalidatePages(file->inode->id, [this, file] {
+  dropPages_(file->inode->id, [this, file] {
     failHandlesOf(*file->inode);
     end(file);
   });

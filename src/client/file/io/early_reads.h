@@ -3,15 +3,16 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "client/file/io/file_reads.h"
-#include "client/upper_cache.h"
 
 namespace trainfs::client {
 
@@ -24,6 +25,10 @@ class EarlyReads {
 
   EarlyReads(IoContext& io, FileRestores& restores, FileReads& reads)
       : io_(io), restores_(restores), reads_(reads) {}
+
+  // Before any read. It invalidates the pages of the upper cache.
+  using DropPages = std::function<void(InodeId, std::function<void()> done)>;
+  void setDropPages(DropPages drop) { dropPages_ = std::move(drop); }
 
   // What to do about a read that has failed with kFileIsReleased.
   struct Plan {
@@ -40,14 +45,14 @@ class EarlyReads {
     TransferPtr transfer;
   };
   // Fills all of `into`. kFileIsReleased: the read has to wait for the whole restore after all.
-  void read(const Read& read, UpperCache& pages, Answer<Done> answer) EXCLUDES(mutex_);
+  void read(const Read& read, Answer<Done> answer) EXCLUDES(mutex_);
 
   // The restore has ended, so Inode::hasUncheckedReads goes without a wait for the bucket. A failed
   // check raises Inode::failedChecks before that.
   bool isChecking(const Inode& inode) EXCLUDES(mutex_);
   // Takes over the checks of an earlier process, after its handles. Returns the files whose pages
   // the caller must drop.
-  std::vector<InodeId> inherit(UpperCache& pages) EXCLUDES(mutex_);
+  std::vector<InodeId> inherit() EXCLUDES(mutex_);
 
  private:
   struct Served {
@@ -57,7 +62,6 @@ class EarlyReads {
   };
   struct File {
     InodePtr inode;
-    UpperCache* pages = nullptr;
     Time mtime;
     // Under the mutex. `served` does not change while `isChecking` is set.
     bool isChecking = false;
@@ -66,7 +70,7 @@ class EarlyReads {
   };
   using FilePtr = std::shared_ptr<File>;
 
-  bool noteServed(const InodePtr& inode, const Served& served, UpperCache& pages) EXCLUDES(mutex_);
+  bool noteServed(const InodePtr& inode, const Served& served) EXCLUDES(mutex_);
   void watch(const FilePtr& file) EXCLUDES(mutex_);
   void onRestored(const FilePtr& file, Status restored) EXCLUDES(mutex_);
   void compareFrom(const FilePtr& file, size_t index);
@@ -76,6 +80,7 @@ class EarlyReads {
   IoContext& io_;
   FileRestores& restores_;
   FileReads& reads_;
+  DropPages dropPages_;
   Mutex mutex_;
   std::unordered_map<const Inode*, FilePtr> files_ GUARDED_BY(mutex_);
   size_t unchecked_ GUARDED_BY(mutex_) = 0;

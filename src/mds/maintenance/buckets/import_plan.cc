@@ -38,7 +38,7 @@ std::optional<ImportPlan::Outcome> askAgentAgain(const ImportEntry& entry, const
 std::optional<ImportPlan::Outcome> planVersion(const View& view, const ImportEntry& entry,
                                                InodeId inode, const OriginRecord& record,
                                                UpdateVersionsOp& updates) {
-  const ImportPlan::Outcome unchanged{.kind = ImportKind::UNCHANGED};
+  ImportPlan::Outcome unchanged{.kind = ImportKind::UNCHANGED};
   const auto& version = entry.file.origin.version;
   const bool hadVersion = !record.origin.version.empty();
   if (version.empty() && record.isKept()) return unchanged;
