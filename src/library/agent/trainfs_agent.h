@@ -52,7 +52,7 @@ int trainfs_agent_mkdir(trainfs_volume* volume, uint64_t directory, const char* 
 int trainfs_agent_rmdir(trainfs_volume* volume, uint64_t directory, const char* name,
                         uint64_t inode);
 
-/* As trainfs_readdir() without TRAINFS_WITH_STAT. `*cookie` is 0 at first. */
+/* As trainfs_readdir without TRAINFS_WITH_STAT. `*cookie` is 0 at first. */
 int trainfs_agent_readdir(trainfs_volume* volume, uint64_t directory, uint64_t* cookie,
                           struct trainfs_dirent* entries, size_t count);
 
