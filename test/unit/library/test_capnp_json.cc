@@ -14,12 +14,15 @@ using rpc::bucket::Request;
 
 TEST_CASE("a request keeps its fields through JSON") {
   const std::string text = GENERATE(
-      R"({"status":true})", R"({"checkExport":18446744073709551615})", R"({"report":[]})",
-      R"({"unlink":"a\u0000\"é"})",
-      R"({"submit":{"bucket":"b","kind":"refresh","task":7,"waitMilliseconds":0}})",
+      R"({"isCurrent":false,"sparesOpen":false,"status":true})",
+      R"({"checkExport":18446744073709551615,"isCurrent":true,"sparesOpen":false})",
+      R"({"isCurrent":false,"report":[],"sparesOpen":true})",
+      R"({"isCurrent":false,"sparesOpen":false,"unlink":"a\u0000\"é"})",
+      R"({"isCurrent":false,"sparesOpen":false,)"
+      R"("submit":{"bucket":"b","forced":true,"kind":"refresh","task":7,"waitMilliseconds":0}})",
       R"({"importFiles":{"entries":[{"exported":true,"mayReplace":false,"mtimeSeconds":-1,)"
       R"("name":"n","origin":{"key":"k","sizeBytes":5}}],)"
-      R"("gid":0,"mdt":2,"mode":420,"uid":4294967295}})");
+      R"("gid":0,"mdt":2,"mode":420,"uid":4294967295},"isCurrent":false,"sparesOpen":false})");
   capnp::MallocMessageBuilder message;
   REQUIRE(fromJson(text, message.initRoot<Request>()).empty());
   CHECK(toJson(BucketMessage<Request>(encodeBucketMessage(message)).get()) == text);
