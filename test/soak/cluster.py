@@ -115,12 +115,11 @@ class Cluster:
         self.tfs("health", "--wait", TIMEOUT_SECONDS)
 
     def leaders(self, mdt: int) -> list[str]:
-        replicas = self.query("mds", "status")
-        addresses = [
-            each["address"] for each in replicas if each["mdt"].endswith(f"{mdt:04x}") and each["role"] == "leader"
-        ]
+        """`tfs mds status` shows only the MDT whose servers it is given."""
         nodes = json.loads((self.dir / "minicluster.json").read_text())["nodes"]
-        return [name for name in self.mdss if f"{nodes[name]['host']}:{nodes[name]['port'] + mdt}" in addresses]
+        names = {f"{nodes[name]['host']}:{nodes[name]['port'] + mdt}": name for name in self.mdss}
+        replicas = json.loads(execute("tfs", "mds", "status", "--json", f"{','.join(names)}:/trainfs"))
+        return [names[each["address"]] for each in replicas if each["role"] == "leader"]
 
     def pid(self, name):
         """For a mount, this is the client and not its supervisor."""
