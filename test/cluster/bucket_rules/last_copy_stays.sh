@@ -133,6 +133,8 @@ os.utime(fd, ns=(before.st_atime_ns, before.st_mtime_ns))' "$data/$1" "$2"
 save made <large
 "$tfs" setstripe -E 64K -L mdt -E -1 "$data/small"
 save small <<<small
+fallocate --length 4096 "$data/made"
+until_true 30 release made
 for name in imported made small; do
   use $name 'pages[-1], os.ftruncate(fd, before.st_size), os.posix_fallocate(fd, 0, before.st_size)'
   until_true 30 release $name

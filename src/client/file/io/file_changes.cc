@@ -26,6 +26,11 @@ Answer<Inodes::Taken> whileTruncating(const InodePtr& inode, Answer<Inodes::Take
   };
 }
 
+bool isSharedUpTo(Inode& inode, uint64_t sizeBytes) {
+  const MutexLock lock(inode.mutex);
+  return inode.layout && inode.layout->isShared() && sizeBytes <= inode.present().sizeBytes;
+}
+
 }  // namespace
 
 // The reply to a change lacks the size if another client has set attributes since one of this
@@ -215,6 +220,8 @@ void FileChanges::extend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer
     attributes_.get(inode, [=, this](Result<Inodes::Taken> taken) {
       if (!taken) return answer(taken.error());
       if (seemsReleased(*inode)) return answer(Errno(kFileIsReleased));
+      // The report of a new mtime counts as a write, and would make a bucket's clean file dirty.
+      if (isSharedUpTo(*inode, sizeBytes)) return answer(Done{});
       extendNow(inode, sizeBytes, [=, this](Status status) {
         (void)pass;
         if (status)

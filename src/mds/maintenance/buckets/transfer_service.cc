@@ -160,7 +160,7 @@ void TransferService::noteRestored(const CommitFillOp& op) {
 // ---- restores of many small files ----
 
 Status TransferService::checkFills(Fills fills) const {
-  if (featureLevels(*parts_.store.snapshot()).level < kLevelSafeBuckets) return Errno(EOPNOTSUPP);
+  if (!hasSafeBuckets(*parts_.store.snapshot())) return Errno(EOPNOTSUPP);
   if (fills.size() > rpc::bucket::FILLS_MAX) return Errno(E2BIG);
   for (const auto each : fills)
     if (!parts_.mdts.isHere(InodeId{each.getInode()}) ||
