@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import time
+from pathlib import Path
 
 import replicas
 
@@ -111,6 +112,16 @@ def new_times_are_right(run):
                     raise Failure(f"a time of the new file {path} is off by {found - began:.0f} s")
 
 
+def _overestimates(top):
+    """The sums by which `st_blocks` can be too high. It counts all of a file that was emptied and then extended."""
+    sums, files = {0}, {each.lstat().st_ino: each for each in Path(top).rglob("*") if not each.is_symlink()}
+    for path in filter(Path.is_file, files.values()):
+        status = path.stat()
+        if 0 < status.st_size <= 512 * status.st_blocks and not path.read_bytes().strip(b"\0"):
+            sums |= {each + 512 * status.st_blocks for each in sums}
+    return sums
+
+
 def totals_equal_a_walk(run):
     """The allocated space of a file is certain only once its writers have closed it."""
 
@@ -122,7 +133,8 @@ def totals_equal_a_walk(run):
         totals, walked = usage(), usage("--walk")
         for path, entry in totals.items():
             keys = ["files", "directories", "apparent_bytes", "further_names"]
-            if entry["settled"]:
+            excess = walked.get(path, entry)["allocated_bytes"] - entry["allocated_bytes"]
+            if entry["settled"] and not (excess > 0 and excess in _overestimates(path)):
                 keys.append("allocated_bytes")
             if entry["source"] != "totals" or any(entry[key] != walked.get(path, {}).get(key) for key in keys):
                 return f"tfs du gives {entry}, but a walk gives {walked.get(path)}"
