@@ -41,6 +41,8 @@ def _builds():
 
 def plain_library(name):
     """A library that was built without sanitizers, so that any process can load it."""
+    if not any((top / name).exists() for top in _builds()):  # tools/build leaves out what only tests need.
+        execute("env", f"TARGETS={name}", ROOT / "tools/build", seconds=3600)
     for path in (top / name for top in _builds()):
         if path.exists() and not re.search(rb"__[at]san_init", path.read_bytes()):
             return path

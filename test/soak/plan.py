@@ -14,7 +14,7 @@ from . import (  # noqa: F401 (kinds)
 )
 from .actions import Action, Bench, MigrateToPool
 from .base import Failure
-from .bucket import actions, agent_faults, inputs_steps, results_steps, shards, shortage  # noqa: F401 (kinds)
+from .bucket import actions, agent_faults, inputs_steps, results_steps, settings, shards  # noqa: F401 (kinds)
 from .caching import changes  # noqa: F401 (kinds)
 from .clients import Client, Mount
 from .faults import Fault, KillManager

@@ -20,7 +20,7 @@ from .bucket import shards, store
 from .bucket.actions import Refresh, Transfer
 from .bucket.job import Job
 from .bucket.linked import Linked
-from .bucket.shortage import Shortage
+from .bucket.settings import Reconfiguration
 from .caching.warm_tree import WarmTree
 from .clients import JOB_MOUNT, RIVAL_MOUNT, Client, Mount
 from .cluster import RACKS, Cluster
@@ -212,7 +212,7 @@ class Run:
         self.call_workers("pause", -1)
         self.say("the load begins")
         self.load_ends = time.monotonic() + self.plan.seconds
-        families = FileAction, ClusterAction, PrivateAction, Transfer, Refresh, Shortage
+        families = FileAction, ClusterAction, PrivateAction, Transfer, Refresh, Reconfiguration
         threads = [self._spawn(self._act, family) for family in families]
         self._inject_faults()
         for thread in threads:

@@ -6,5 +6,5 @@ job                             the workload of the next two, which does one thi
 results, results_steps          `results`: checkpoints and snapshots, whose objects are deleted, overwritten and erased
 inputs, inputs_steps            `inputs`: a dataset that changes only in the bucket
 shards                          `shards`: downloads that are corrupt or interrupted
-agent_faults, shortage          faults of the agents and the bucket, and a lack of space
+agent_faults, settings          faults of the agents and the bucket, a lack of space, and a wrong `url`
 """

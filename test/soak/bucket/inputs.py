@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from .job import Job
 
 LABELS = tuple(f"labels/{number}" for number in range(3))
+PROJECT = 19_000
 SHAPES = ("table",), ("table/part0", "table/deep/part1")  # one name as an object, and as a folder
 
 
@@ -30,6 +31,8 @@ class Inputs:
         for key in (*LABELS, *self.job.random.choice(SHAPES)):
             self.put(key, self.job.new_data())
         self.job.tfs("mkdir", *self.job.random.choice((("-i", self.job.mdts - 1), ("-c", self.job.mdts))), self.top())
+        os.chown(self.top(), PROJECT, PROJECT)  # No quota limits root.
+        self.job.tfs("project", "-s", "-p", PROJECT, self.top())
         self.job.tfs("bucket", "link", self.top(), store.INPUTS)
         self.shown = dict(self.stored)
 
@@ -53,12 +56,14 @@ class Inputs:
         store.await_agents(store.INPUTS)
         self.shown = dict(self.stored)
 
-    def check(self) -> None:
-        top = self.top()
+    def check_names(self, top: Path) -> None:
         found = {Path(parent, name) for parent, folders, files in os.walk(top) for name in folders + files}
         wanted = {top / path for key in self.shown for path in (key, *PurePath(key).parents[:-1])}
         if found != wanted:
             raise Failure(f"missing: {[*map(str, wanted - found)]}; unexpected: {[*map(str, found - wanted)]}")
+
+    def check(self) -> None:
+        self.check_names(top := self.top())
         for key, data in self.shown.items():
             if (read := (top / key).read_bytes()) != data:
                 raise Failure(f"{top / key} has {difference(data, read)}")

@@ -4,13 +4,14 @@ import errno
 
 from ..base import Failure
 from . import store
-from .inputs import LABELS, SHAPES
+from .inputs import LABELS, PROJECT, SHAPES
 from .job import PASSING, Job, JobStep
 
 
 class InputStep(JobStep):
     weight = 1
     changes_objects = False
+    uses_inputs = True
 
 
 class ReshapeObjects(InputStep):
@@ -43,6 +44,27 @@ class DeleteMostObjects(InputStep):
             inputs.put(key, job.new_data())
         inputs.refresh()
         return True
+
+
+class RefreshBeyondQuota(InputStep):
+    """A new object exceeds the quota. The other files stay, and a refresh without the quota imports it."""
+
+    def perform(self, job: Job) -> bool:
+        inputs, key = job.inputs, "labels/extra"
+        job.tfs("setquota", "-p", PROJECT, "-I", 1, inputs.top())
+        inputs.put(key, job.new_data())
+        job.tfs("bucket", "refresh", inputs.top(), statuses=(0, errno.EDQUOT))  # MDT1 learns of a limit late.
+        store.await_agents(store.INPUTS)
+        if is_refused := not (inputs.top() / key).exists():
+            inputs.check()
+        job.tfs("setquota", "-p", PROJECT, "-I", 0, inputs.top())
+        job.tfs("bucket", "refresh", inputs.top(), passing="quota")
+        if (inputs.top() / key).read_bytes() != inputs.stored[key]:
+            raise Failure(f"{key} differs from its object")
+        inputs.put(key, None)
+        inputs.refresh()
+        inputs.check()
+        return is_refused
 
 
 class RepeatObject(InputStep):

@@ -5,6 +5,7 @@ It repeats a command that a fault has disturbed, so the outcome of each step is 
 
 from __future__ import annotations
 
+import errno
 import json
 import re
 import time
@@ -28,6 +29,7 @@ PASSING = "open for writing|being moved"  # The MDS learns of a close late, and 
 class JobStep(Step):
     needs = ("bucket",)
     changes_objects = True  # of results.py
+    uses_inputs = False
 
     def perform(self, job: Job) -> bool:
         """Returns whether the step has taken place."""
@@ -43,7 +45,7 @@ class Job(Workload):
         self.mdts, self.disturbed_since = run.plan.mdts, run.disturbed_since
         self.steps = [kind() for kind in run.plan.enabled(JobStep)]
         self.pick = Picker(self.random, with_set_id=False)
-        self.is_space_short = False
+        self.is_space_short = self.is_misdirected = False
         self.results, self.inputs = Results(self), Inputs(self)
 
     def begin(self) -> None:
@@ -54,6 +56,7 @@ class Job(Workload):
     def step(self) -> None:
         """No object changes while the agents release files by themselves; results.py says why."""
         steps = [step for step in self.steps if not (self.is_space_short and step.changes_objects)]
+        steps = [step for step in steps if not (self.is_misdirected and step.uses_inputs)]
         if steps and not self.allowed_errors and self.mounts.keys() - {self.absent}:
             (step,) = self.random.choices(steps, [step.weight if self.counts[step.name] else 200 for step in steps])
             self.note(f"-- {step.name}")
@@ -106,6 +109,14 @@ class Job(Workload):
     def set_space_short(self, is_short: bool) -> None:
         self.results.audit()
         self.is_space_short = is_short
+
+    def set_misdirected(self, is_misdirected: bool) -> None:
+        self.is_misdirected = is_misdirected
+
+    def check_refresh_is_refused(self) -> None:
+        if not self.allowed_errors and self.mounts.keys() - {self.absent}:
+            self.tfs("bucket", "refresh", "--force", self.inputs.top(), statuses=(errno.EINVAL,))
+            self.inputs.check_names(self.inputs.top())
 
     def cold_at(self) -> float:
         return self.results.cold_at
