@@ -77,10 +77,10 @@ bool isWorthCompressing(std::string_view fileName) {
 }
 
 std::optional<std::string> compress(Codec codec, std::string_view data) {
-  if (codec == Codec::kNone) return std::nullopt;
+  if (codec == Codec::kNone || data.size() > kCompressedFileBytesMax) return std::nullopt;
   std::string frame;
   const auto bytes = (codec == Codec::kLz4 ? compressLz4 : compressZstd)(data, frame);
-  if (!bytes || *bytes >= data.size() - (data.size() / 20)) return std::nullopt;
+  if (!bytes || *bytes > kCompressedFileBytesMax) return std::nullopt;
   frame.resize(*bytes);
   return frame;
 }

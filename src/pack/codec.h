@@ -22,7 +22,8 @@ std::string_view withoutCompressedSuffix(std::string_view lowerName);
 // False for media and archives that are compressed already.
 bool isWorthCompressing(std::string_view fileName);
 
-// Nothing: it would not save enough.
+// Nothing: there is no codec, or the data or its frame exceeds kCompressedFileBytesMax. A frame
+// that saves nothing is returned too, so that all members of a type have one suffix.
 std::optional<std::string> compress(Codec codec, std::string_view data);
 // Nothing: it is not a frame of exactly `sizeBytes`.
 std::optional<std::string> decompress(Codec codec, std::string_view frame, size_t sizeBytes);

@@ -6,6 +6,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "trainfs/base/values.h"
 #include "tree/failure.h"
 
 namespace trainfs::tfs::pack {
@@ -46,10 +47,13 @@ std::optional<JsonlRow> JsonlSplitter::next() {
   while (lineBegin_ < buffer_.size()) {
     const size_t end = std::min(buffer_.find('\n', searched_), buffer_.size());
     searched_ = end;
-    if (end - lineBegin_ > lineBytesMax_)
-      throw Failure(EFBIG, fmt::format("line {} is longer than {} bytes; each row needs a line of "
-                                       "its own",
-                                       line_, lineBytesMax_));
+    if (end - lineBegin_ > lineBytesMax_) {
+      const char* cause =
+          jsonlFaultCause(std::string_view(buffer_).substr(lineBegin_, lineBytesMax_), line_ == 1);
+      throw Failure(EFBIG,
+                    fmt::format("line {} is longer than {} bytes; {}", line_, lineBytesMax_,
+                                cause != nullptr ? cause : "each row needs a line of its own"));
+    }
     if (end == buffer_.size() && !isFinished_) break;
     std::string_view text = std::string_view(buffer_).substr(lineBegin_, end - lineBegin_);
     lineBegin_ = searched_ = std::min(end + 1, buffer_.size());
@@ -68,6 +72,32 @@ bool isJsonRow(std::string_view text) {
   // The parser would take a NUL for the end of the text.
   if (text.find('\0') != std::string_view::npos) return false;
   return nlohmann::json::accept(text) || nlohmann::json::accept(withoutJsonExtensions(text));
+}
+
+const char* jsonlFaultCause(std::string_view text, bool isFirstRow) {
+  if (isFirstRow) {
+    if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.find('\0') == 1)
+      return "the file seems to be UTF-16; convert it with iconv -f UTF-16 -t UTF-8";
+    if (text.starts_with("\x1f\x8b") || text.starts_with("\x28\xb5\x2f\xfd"))
+      return "the file is compressed, but its name does not say so; decompress or rename it";
+    if (text.starts_with("PAR1")) return "the file is Parquet; read it with ParquetDataset";
+    if (text.starts_with("version https://git-lfs"))
+      return "the file is a pointer of Git LFS; download its content with git lfs pull";
+  }
+  if (const size_t end = text.find('\r');
+      end != std::string_view::npos && isJsonRow(text.substr(0, end)))
+    return R"(the lines end in CR (carriage return) alone; convert them with tr '\r' '\n')";
+  if (isFirstRow && text.starts_with('[') && !text.ends_with(']')) return kJsonArrayCause;
+  if (text == "{") return "the JSON is indented over several lines; convert it with jq -c .";
+  return nullptr;
+}
+
+std::string judgeSingleArray(std::string_view name) {
+  const std::string lowerName = lowerCase(name);
+  if (!lowerName.ends_with(".jsonl") && !lowerName.ends_with(".ndjson"))
+    throw Failure(EBADMSG, kJsonArrayCause);
+  return "the file is one JSON array, and gives one sample; for a sample of each element, convert "
+         "it with jq -c '.[]'";
 }
 
 }  // namespace trainfs::tfs::pack

@@ -44,4 +44,13 @@ class JsonlSplitter {
 // beyond the standard: NaN, Infinity, and escapes of unpaired surrogates.
 bool isJsonRow(std::string_view text);
 
+// The likely cause and its remedy, for a line that is no row or is too long. Null if none is known.
+const char* jsonlFaultCause(std::string_view text, bool isFirstRow);
+
+inline constexpr const char* kJsonArrayCause =
+    "the file is one JSON array, not JSON Lines; convert it with jq -c '.[]'";
+// For a file whose only row is an array. Returns a warning if its name says JSON Lines, since a row
+// may be an array. Otherwise it throws Failure. Neither text has the name.
+std::string judgeSingleArray(std::string_view name);
+
 }  // namespace trainfs::tfs::pack

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -16,8 +15,8 @@
 #include "pack/row_shards.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
+#include "pack/source/row_reader.h"
 #include "pack/spread.h"
-#include "tree/bucket_tasks.h"
 #include "tree/directory_reader.h"
 
 namespace trainfs::tfs::pack {
@@ -177,6 +176,7 @@ void packFiles(const PackJob& job, SourceTree& tree, bool isFinished, Workers& w
     throw Failure(ENODATA, "there is no complete sample, so nothing is packed; see --parts");
   if (job.warnsIfIncomplete && !plan.incomplete.empty())
     announceWarnings(job, {incompleteWarning(plan.incomplete)}, workers, totals);
+  warnOfMixedCompression(plan, job.plan.codec, workers);
   totals.samples = plan.samples;
   totals.shards = manifest.shards.size();
   totals.incomplete = plan.incomplete.size();
@@ -204,7 +204,9 @@ void packRows(const PackJob& job, SourceTree& tree, bool isFinished, Workers& wo
   for (SourceFile& file : tree.files)
     (file.extraReason == nullptr ? corpus : others).push_back(std::move(file));
   if (corpus.empty())
-    throw Failure(ENODATA, "the source has no .jsonl, .jsonl.gz or .jsonl.zst file");
+    throw Failure(ENODATA,
+                  "the source has no .jsonl, .jsonl.gz, .jsonl.zst, .json.gz or .json.zst file; "
+                  "see --suffix");
   const Plan extras = makePlan(others, job.plan, &SourceFile::sizeBytes);
   const std::string report = announceAll(job, tree, extras, workers);
   const auto marker = isFinished ? std::nullopt : std::optional(lockTarget(job.target));
@@ -239,28 +241,15 @@ void packRows(const PackJob& job, SourceTree& tree, bool isFinished, Workers& wo
 
 }  // namespace
 
-SourceTree listSource(PackJob& job, Workers& workers) {
-  struct stat status{};
-  if (job.options.takesRows != true || stat(job.source.c_str(), &status) != 0 ||
-      !S_ISREG(status.st_mode))
-    return scanSource(job.source, job.target, workers, job.options.scan());
-  const fs::path path = job.source;
-  job.source = path.has_parent_path() ? path.parent_path().string() : ".";
-  SourceTree tree;
-  tree.files.push_back({path.filename().string(), static_cast<uint64_t>(status.st_size),
-                        nanosecondsOf(status.st_mtim), status.st_mode & ACCESSPERMS});
-  tree.files.back().isReleased = isReleasedFile(path);
-  return tree;
-}
-
-PackTotals packDataset(PackJob job, Workers& workers) {
+PackTotals packDataset(const PackJob& job, Workers& workers) {
   const bool isFinished = checkTarget(job.target);
   SourceTree tree = listSource(job, workers);
   if (workers.code() != 0)
     throw Failure(workers.code(), "cannot list all files; nothing is packed");
   PackTotals totals{.files = tree.files.size(), .skipped = tree.skipped.size()};
   for (const SourceFile& file : tree.files) totals.sourceBytes += file.sizeBytes;
-  announceWarnings(job, findWarnings(tree, job.options), workers, totals);
+  const auto probe = [&](const SourceFile& file) { return beginsWithRows(job.source, file); };
+  announceWarnings(job, findWarnings(tree, job.options, probe), workers, totals);
   if (tree.files.empty()) throw Failure(ENOENT, job.source + ": it has no files");
   if (!isFinished) announceDownload(job.source, tree.files, workers);
   (job.options.takesRows == true ? packRows : packFiles)(job, tree, isFinished, workers, totals);

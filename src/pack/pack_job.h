@@ -18,6 +18,7 @@ inline constexpr const char* kClassesName = "classes.txt";
 
 struct PackJob {
   std::string source, target;
+  std::vector<std::string> selected;  // paths below the source; empty: all of it
   PlanOptions plan;
   SourceOptions options;
   bool failsIfIncomplete = false;
@@ -48,14 +49,15 @@ struct UnpackJob {
   std::atomic<uint64_t> files{0}, bytes{0}, present{0};  // the result
 };
 
-// If the job takes rows and its source is a single file, the source becomes that file's directory.
-SourceTree listSource(PackJob& job, Workers& workers);
+// Sets the source and the selection of a job that has its target. `names` are paths and patterns.
+void selectSource(PackJob& job, const std::vector<std::string>& names);
+SourceTree listSource(const PackJob& job, Workers& workers);
 
-PackTotals packDataset(PackJob job, Workers& workers);
+PackTotals packDataset(const PackJob& job, Workers& workers);
 // Without a source, it checks the shards only against their indexes.
 PackTotals verifyDataset(const PackJob& job, Workers& workers);
 // Compares the indexes with what the job's options make of the source.
-void compareWithSource(PackJob job, Workers& workers);
+void compareWithSource(const PackJob& job, Workers& workers);
 void unpackDataset(UnpackJob& job, Workers& workers);
 
 }  // namespace trainfs::tfs::pack

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "admin/output/plain_text.h"
 #include "pack/released_files.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
@@ -104,6 +105,10 @@ class RowGroupWriter {
         if (reader.readBytes() != shownBytes)
           workers_.advance(reader.readBytes() - std::exchange(shownBytes, reader.readBytes()));
       }
+      if (const std::string warning = reader.warning(); !warning.empty()) {
+        if (job_.isStrict) throw Failure(EINVAL, warning);
+        workers_.warn(printable(warning));
+      }
       workers_.advance(file.sizeBytes - shownBytes);
     }
     if (!tars_.empty()) finish(true);
@@ -135,6 +140,8 @@ class RowGroupWriter {
                                            .mode = file.mode,
                                            .mtimeNanoseconds = file.mtimeNanoseconds},
                                           text, tars_[0]));
+    if (index_.members.back().codec != job_.plan.codec)
+      workers_.warn(mixedCompressionText(index_.members.back().key));
     indexBytes_ += plannedIndexBytes(index_.members.back().key.size());
   }
 

@@ -20,6 +20,7 @@ struct SourceFile {
   std::string origin;  // the name in the source, if that is another one
   const char* extraReason = nullptr;  // why it is no part of a sample, whatever its name is
   bool isReleased = false;            // its data was only in a bucket when it was listed
+  bool isSelected = false;            // by its own name or a pattern, not through its directory
 
   const std::string& path() const { return origin.empty() ? name : origin; }  // below the source
   // What the fingerprint of its shard covers.

@@ -4,10 +4,13 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
+#include "admin/output/plain_text.h"
 #include "pack/binary_index.h"
 #include "pack/files.h"
 #include "pack/released_files.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs::pack {
 namespace {
@@ -67,8 +70,7 @@ void TarWriter::finish() {
 }
 
 Member appendMember(Member member, std::string_view content, TarWriter& tar) {
-  const auto frame =
-      content.size() <= kCompressedFileBytesMax ? compress(member.codec, content) : std::nullopt;
+  const auto frame = compress(member.codec, content);
   const std::string_view stored = frame ? std::string_view(*frame) : content;
   if (!frame) member.codec = Codec::kNone;
   member.sizeBytes = content.size();
@@ -103,7 +105,10 @@ SizeEstimate estimateSizes(const std::string& source, const std::vector<SourceFi
     const std::string data = File(source + "/" + file.path(), O_RDONLY)
                                  .read(0, std::min<uint64_t>(file.sizeBytes, kProbeBytes));
     auto& [stored, original] = probed[extensionOf(file)];
-    stored += compress(codec, data).value_or(data).size();
+    // The estimate decides where shards end, so a repeated command needs the same one in every
+    // release. A gain below 5% counts as none.
+    const size_t frameBytes = compress(codec, data).value_or(data).size();
+    stored += frameBytes < data.size() - (data.size() / 20) ? frameBytes : data.size();
     original += data.size();
   }
   return [=](const SourceFile& file) -> uint64_t {
@@ -111,6 +116,32 @@ SizeEstimate estimateSizes(const std::string& source, const std::vector<SourceFi
     if (found == probed.end() || found->second.second == 0) return file.sizeBytes;
     return file.sizeBytes * (found->second.first / found->second.second);
   };
+}
+
+std::string mixedCompressionText(const std::string& plainMember) {
+  return printable(plainMember) +
+         " may stay uncompressed, since it has about 64 MiB or more, or its compressed name is "
+         "taken; webdataset then finds its type under two keys, so omit --compress for such "
+         "readers";
+}
+
+void warnOfMixedCompression(const Plan& plan, Codec codec, const Workers& workers) {
+  // The frame of a file up to this size is within the limit, even if it saves nothing.
+  constexpr uint64_t kCertainBytesMax = kCompressedFileBytesMax - (kCompressedFileBytesMax / 128);
+  if (codec == Codec::kNone) return;
+  std::set<std::string> compressedTypes;
+  std::map<std::string, std::string> plainFiles;  // one of each type
+  for (const PlannedShard& shard : plan.shards) {
+    for (size_t position = 0; !shard.isExtra && position < shard.members.size(); ++position) {
+      const SourceFile& file = *shard.members[position].file;
+      const std::string type = lowerCase(splitName(file.name).type);
+      const bool isTaken = isNameTaken(shard, position, codec);
+      if (!isTaken && mayCompress(file, codec)) compressedTypes.insert(type);
+      if (isTaken || file.sizeBytes > kCertainBytesMax) plainFiles.emplace(type, file.path());
+    }
+  }
+  for (const auto& [type, name] : plainFiles)
+    if (compressedTypes.contains(type)) workers.warn(mixedCompressionText(name));
 }
 
 uint64_t writeShard(const std::string& source, const std::string& target, const PlannedShard& shard,
@@ -124,7 +155,8 @@ uint64_t writeShard(const std::string& source, const std::string& target, const 
     restores.reach(position);
     const auto& [file, tar] = shard.members[position];
     const SampleName name = shard.isExtra ? SampleName{file->name} : splitName(file->name);
-    const bool staysPlain = shard.isExtra || isNameTaken(shard, position, codec);
+    const bool staysPlain =
+        shard.isExtra || lowerCase(name.type) == "cls" || isNameTaken(shard, position, codec);
     index.members.push_back(writeMember(source, *file,
                                         {.key = std::string(name.key),
                                          .type = std::string(name.type),

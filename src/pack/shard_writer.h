@@ -27,7 +27,7 @@ class TarWriter {
   uint64_t sizeBytes_ = 0;
 };
 
-// Compresses the content with the member's codec, if that pays. Returns the member with its offset,
+// Compresses the content with the member's codec, if it fits. Returns the member with its offset,
 // sizes and checksum.
 Member appendMember(Member member, std::string_view content, TarWriter& tar);
 
@@ -42,5 +42,9 @@ uint64_t writeShard(const std::string& source, const std::string& target, const 
 // The end of writeShard(): syncs and renames the tar files, adds them to `index`, and writes that.
 uint64_t finishShard(const std::string& target, const PlannedShard& shard,
                      std::vector<TarWriter>& tars, ShardIndex& index);
+
+// Warns of each type that only some of its members have with the suffix of the codec.
+void warnOfMixedCompression(const Plan& plan, Codec codec, const Workers& workers);
+std::string mixedCompressionText(const std::string& plainMember);
 
 }  // namespace trainfs::tfs::pack

@@ -1,8 +1,10 @@
 // The row splitter: each row is where it says, however the input is cut into pieces.
+// Also the braces and the lists that name the files.
 #include <algorithm>
 #include <tuple>
 
 #include "pack/jsonl_rows.h"
+#include "pack/source/patterns.h"
 #include "target.h"
 #include "tree/failure.h"
 
@@ -34,10 +36,24 @@ FoundRows splitInPieces(std::string_view input, size_t pieceBytes) {
   return rows;
 }
 
+void parseAsNames(std::string_view input) {
+  constexpr size_t kNamesMax = 64;
+  try {
+    const auto names = expandBraces(input, kNamesMax);
+    fuzz::require(!names.empty() && names.size() <= kNamesMax);
+    for (const std::string& name : names) fuzz::require(name.size() <= input.size());
+    for (const std::string& path : parsePathList(input))
+      fuzz::require(!path.empty() && path.find_first_of("\r\n") == std::string::npos);
+  } catch (const tfs::Failure& failure) {
+    fuzz::require(failure.code == E2BIG || failure.code == EINVAL);
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> fuzz::seeds() {
-  return {"\xef\xbb\xbf{\"a\": 1}\r\n\r\n [NaN, -Infinity]\n\"\\ud83d\"", "{\"a\":\n"};
+  return {"\xef\xbb\xbf{\"a\": 1}\r\n\r\n [NaN, -Infinity]\n\"\\ud83d\"", "{\"a\":\n",
+          "{a,b}/{08..11}.tar\r\n{x}"};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -49,7 +65,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     fuzz::require(input.substr(offset, text.size()) == text);
     fuzz::require(line ==
                   1U + static_cast<uint64_t>(std::ranges::count(input.substr(0, offset), '\n')));
-    isJsonRow(text);
+    if (!isJsonRow(text)) jsonlFaultCause(text, line == 1);
   }
+  parseAsNames(input);
   return 0;
 }

@@ -9,13 +9,17 @@ namespace trainfs::tfs::pack {
 ScannedCorpus scanJsonLines(const CorpusInput& input, const PieceSink& body) {
   JsonlSplitter splitter;
   uint64_t samples = 0;
+  bool isSingleArray = false;
   const auto takeRows = [&] {
     std::string rows;
     while (const auto row = splitter.next()) {
-      if (!isJsonRow(row->text))
-        throw Failure(EBADMSG,
-                      "line " + std::to_string(row->line) +
-                          ": it is not one JSON value in UTF-8; correct or remove the line");
+      if (!isJsonRow(row->text)) {
+        const char* cause = jsonlFaultCause(row->text, samples == 0);
+        throw Failure(EBADMSG, "line " + std::to_string(row->line) +
+                                   ": it is not one JSON value in UTF-8; " +
+                                   (cause != nullptr ? cause : "correct or remove the line"));
+      }
+      isSingleArray = samples == 0 && row->text.starts_with('[');
       appendLineRow(rows, samples++, row->line, row->offsetBytes, row->text);
     }
     body(rows);
@@ -26,7 +30,7 @@ ScannedCorpus scanJsonLines(const CorpusInput& input, const PieceSink& body) {
   }
   splitter.finish();
   takeRows();
-  return {.samples = samples};
+  return {.samples = samples, .isSingleArray = isSingleArray};
 }
 
 }  // namespace trainfs::tfs::pack

@@ -22,6 +22,7 @@ struct CorpusInput {
 struct ScannedCorpus {
   uint64_t samples = 0;
   std::vector<std::string> warnings;  // at most one of each kind
+  bool isSingleArray = false;         // the only row is an array
 };
 
 // Both pass what follows the header of the binary index to `body`.

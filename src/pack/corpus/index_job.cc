@@ -13,9 +13,11 @@
 
 #include "pack/codec.h"
 #include "pack/corpus/corpus_scan.h"
+#include "pack/jsonl_rows.h"
 #include "pack/released_files.h"
 #include "pack/scan.h"
 #include "pack/shard_reader.h"
+#include "pack/source/patterns.h"
 #include "trainfs/base/values.h"
 #include "tree/bucket_tasks.h"
 
@@ -24,6 +26,7 @@ namespace {
 
 constexpr const char* kCorpusManifestName = "corpus.json";
 constexpr const char* kCorpusLockName = "index.lock";
+constexpr const char* kSelectedIndexName = ".tfs-index-files";
 constexpr uint64_t kCorpusFormatVersion = 1;
 
 struct CorpusFile {
@@ -37,6 +40,14 @@ struct CorpusFile {
   const char* kindName() const { return kind == IndexKind::kLines ? "jsonl" : "tar"; }
   std::string indexName() const { return hexText(fingerprint).append(kBinaryIndexSuffix); }
   std::string header() const { return binaryHeader(kind, samples, fingerprint); }
+};
+
+// The files that get one manifest.
+struct CorpusGroup {
+  std::string root, directory;  // of the files' names, and of their index
+  std::vector<CorpusFile> files;
+  bool keepsOthers = false;  // the files that earlier commands have selected stay in the index
+  bool mayBeEmpty = false;
 };
 
 bool indexFileEquals(const std::string& path, std::string_view content) {
@@ -71,16 +82,15 @@ File lockIndexDirectory(const std::string& directory) {
   }
 }
 
-IndexTotals indexPackedShards(const IndexJob& job, Workers& workers) {
-  const auto shards = readManifest(job.source).shards;
-  IndexTotals totals{.files = shards.size(),
-                     .directory = job.output.empty() ? job.source : job.output};
+IndexTotals indexPackedShards(const IndexJob& job, const std::string& source, Workers& workers) {
+  const auto shards = readManifest(source).shards;
+  IndexTotals totals{.files = shards.size(), .directory = job.output.empty() ? source : job.output};
   const File lock = lockIndexDirectory(totals.directory);
-  announceDownload(job.source, shards, false, workers);
+  announceDownload(source, shards, false, workers);
   std::atomic<uint64_t> unchanged{0};
   workers.run("indexing shards", shards.size(), 0, [&](size_t number) {
     const ListedShard& shard = shards[number];
-    const std::string content = encodeBinaryIndex(ShardReader(job.source, shard).index());
+    const std::string content = encodeBinaryIndex(ShardReader(source, shard).index());
     if (!content.starts_with(binaryHeader(IndexKind::kMembers, shard.samples, shard.fingerprint)))
       throw Failure(EBADMSG, shard.index + ": index.json has another number of samples");
     const std::string name = binaryIndexName(shard), path = totals.directory + "/" + name;
@@ -122,10 +132,11 @@ constexpr const char* kCompressedCorpusAdvice =
     "it is compressed, which allows no random access; decompress it, or see tfs pack";
 
 // The Python package lists by the same rules, to notice new files.
-std::vector<CorpusFile> listCorpus(const IndexJob& job, IndexTotals& totals) {
+std::vector<CorpusFile> listCorpus(const IndexJob& job, const std::string& source,
+                                   IndexTotals& totals) {
   std::vector<CorpusFile> files;
-  for (std::filesystem::recursive_directory_iterator entry(job.source), end; entry != end;
-       ++entry) {
+  std::vector<std::string> unread;
+  for (std::filesystem::recursive_directory_iterator entry(source), end; entry != end; ++entry) {
     const std::string path = entry->path(), name = lowerCase(entry->path().filename().string());
     std::error_code brokenLink;
     if (name.starts_with('.') || (!job.output.empty() && entry->is_directory(brokenLink) &&
@@ -135,14 +146,31 @@ std::vector<CorpusFile> listCorpus(const IndexJob& job, IndexTotals& totals) {
       if (entry->is_symlink())
         totals.warnings.push_back(path + ": skipped: it is a link to a directory");
     } else if (hasCorpusSuffix(job, name)) {
-      files.push_back(describeCorpusFile(path, entry->path().lexically_relative(job.source)));
+      files.push_back(describeCorpusFile(path, entry->path().lexically_relative(source)));
     } else if (isCompressedCorpus(job, name)) {
       totals.warnings.push_back(path + ": skipped: " + kCompressedCorpusAdvice);
+    } else if (name.find(".json") != std::string::npos || name.ends_with(".parquet")) {
+      unread.push_back(path);
     }
   }
-  std::ranges::sort(files, {}, &CorpusFile::name);
   std::ranges::sort(totals.warnings);
+  if (files.empty()) {
+    throw Failure(ENODATA, source + ": it has no .jsonl, .ndjson or .tar file; " +
+                               (totals.warnings.empty() ? "see --suffix" : totals.warnings[0]));
+  }
+  // Beside tar files alone, such files are statistics and metadata.
+  if (!unread.empty() && std::ranges::count(files, IndexKind::kLines, &CorpusFile::kind) != 0)
+    totals.warnings.push_back(
+        fmt::format("{}: skipped for its suffix ({} such files); add --suffix if it has JSON Lines",
+                    std::ranges::min(unread), unread.size()));
   return files;
+}
+
+CorpusFile describeSelectedFile(const IndexJob& job, const std::string& path) {
+  const std::string name = std::filesystem::path(path).filename();
+  if (isCompressedCorpus(job, lowerCase(name)))
+    throw Failure(EINVAL, path + ": " + kCompressedCorpusAdvice);
+  return describeCorpusFile(path, name);
 }
 
 // Returns the rows by name. Without a usable manifest, all files are indexed again.
@@ -201,6 +229,7 @@ void writeCorpusIndex(const std::string& directory, size_t number, CorpusFile& f
     ScannedCorpus scanned = scan({file.sizeBytes, read}, write);
     file.samples = scanned.samples;
     file.warnings = std::move(scanned.warnings);
+    if (scanned.isSingleArray) file.warnings.push_back(judgeSingleArray(file.name));
   } catch (const Failure& failure) {
     if (failure.code != EBADMSG && failure.code != EFBIG) throw;
     throw Failure(failure.code, file.path + ": " + failure.message);
@@ -215,10 +244,10 @@ void writeCorpusIndex(const std::string& directory, size_t number, CorpusFile& f
   renameFile(index.path(), directory + "/" + file.indexName());
 }
 
-std::string encodeCorpusManifest(const IndexJob& job, const std::vector<CorpusFile>& files) {
+std::string encodeCorpusManifest(const IndexJob& job, const CorpusGroup& group) {
   nlohmann::json rows = nlohmann::json::array(), suffixes = nlohmann::json::array();
   for (const std::string& suffix : job.jsonlSuffixes) suffixes.push_back(encodeName(suffix));
-  for (const CorpusFile& file : files) {
+  for (const CorpusFile& file : group.files) {
     rows.push_back({{"name", encodeName(file.name)},
                     {"kind", file.kindName()},
                     {"size", file.sizeBytes},
@@ -233,7 +262,7 @@ std::string encodeCorpusManifest(const IndexJob& job, const std::vector<CorpusFi
                                    {"files", std::move(rows)}};
   std::string text = document.dump() + "\n";
   if (text.size() > kIndexBytesMax)
-    throw Failure(EFBIG, job.source + ": it has too many files; index its folders one by one");
+    throw Failure(EFBIG, group.root + ": it has too many files; index its folders one by one");
   return text;
 }
 
@@ -250,8 +279,30 @@ void removeUnusedIndexes(const std::string& directory, const std::vector<CorpusF
   }
 }
 
-void indexCorpusFiles(const IndexJob& job, std::vector<CorpusFile>& files, Workers& workers,
+// Of the files with one name, the first stays.
+void sortCorpusFiles(std::vector<CorpusFile>& files) {
+  std::map<std::string, CorpusFile> byName;
+  for (const CorpusFile& file : files) byName.emplace(file.name, file);
+  files.clear();
+  for (auto& [name, file] : byName) files.push_back(std::move(file));
+}
+
+// A file that has changed or is gone leaves the index.
+void keepEarlierFiles(const std::map<std::string, nlohmann::json>& earlier, CorpusGroup& group) {
+  for (const auto& [encoded, row] : earlier) {
+    const std::string name = decodeNameText(encoded), path = group.root + "/" + name;
+    if (!std::filesystem::is_regular_file(path)) continue;
+    CorpusFile file = describeCorpusFile(path, name);
+    if (takeEarlierIndex(group.directory, row, file)) group.files.push_back(std::move(file));
+  }
+  sortCorpusFiles(group.files);
+}
+
+void indexCorpusFiles(const IndexJob& job, CorpusGroup& group, Workers& workers,
                       IndexTotals& totals) {
+  std::vector<CorpusFile>& files = group.files;
+  sortCorpusFiles(files);
+  totals.directory = group.directory;
   const File lock = lockIndexDirectory(totals.directory);
   const auto earlier = readIndexedFiles(totals.directory);
   std::vector<SourceFile> unread(files.size());  // without a name: the file is unchanged
@@ -279,42 +330,91 @@ void indexCorpusFiles(const IndexJob& job, std::vector<CorpusFile>& files, Worke
     totals.samples += file.samples;
     for (const auto& warning : file.warnings) totals.warnings.push_back(file.path + ": " + warning);
   }
-  if (totals.samples == 0) throw Failure(ENODATA, job.source + ": it has no samples");
-  publishFile(totals.directory, kCorpusManifestName, encodeCorpusManifest(job, files));
+  if (totals.samples == 0 && !group.mayBeEmpty)
+    throw Failure(ENODATA, group.root + ": it has no samples");
+  totals.files += files.size();
+  totals.unchangedFiles += unchanged;
+  if (group.keepsOthers) keepEarlierFiles(earlier, group);
+  publishFile(totals.directory, kCorpusManifestName, encodeCorpusManifest(job, group));
   removeUnusedIndexes(totals.directory, files);
-  totals.files = files.size();
-  totals.unchangedFiles = unchanged;
 }
 
-IndexTotals indexCorpus(const IndexJob& job, bool isDirectory, Workers& workers) {
-  const std::filesystem::path source = job.source;
-  const std::string name = source.filename();
-  IndexTotals totals{.directory = job.output};
-  if (job.output.empty()) {
-    totals.directory =
-        isDirectory ? source / ".tfs-index" : source.parent_path() / ("." + name + ".tfs-index");
+IndexTotals indexOnePath(const IndexJob& job, const std::filesystem::path& source,
+                         Workers& workers) {
+  IndexTotals totals;
+  CorpusGroup group{.root = source};
+  if (std::filesystem::is_directory(source)) {
+    if (isPackedDataset(source)) return indexPackedShards(job, source, workers);
+    group.files = listCorpus(job, source, totals);
+    group.directory = source / ".tfs-index";
+  } else {
+    group.files = {describeSelectedFile(job, source)};
+    group.directory = source.parent_path() / ("." + group.files[0].name + ".tfs-index");
   }
-  if (!isDirectory && isCompressedCorpus(job, lowerCase(name)))
-    throw Failure(EINVAL, job.source + ": " + kCompressedCorpusAdvice);
-  auto files = isDirectory ? listCorpus(job, totals)
-                           : std::vector<CorpusFile>{describeCorpusFile(job.source, name)};
-  if (files.empty()) {
-    throw Failure(ENODATA, job.source + ": it has no .jsonl, .ndjson or .tar file; " +
-                               (totals.warnings.empty() ? "see --suffix" : totals.warnings[0]));
+  if (!job.output.empty()) group.directory = job.output;
+  indexCorpusFiles(job, group, workers, totals);
+  return totals;
+}
+
+IndexTotals indexIntoOutput(const IndexJob& job, const std::vector<std::string>& paths,
+                            Workers& workers) {
+  IndexTotals totals;
+  CorpusGroup group{.root = commonDirectory(paths), .directory = job.output};
+  for (const std::string& path : paths) {
+    if (!std::filesystem::is_directory(path))
+      group.files.push_back(describeSelectedFile(job, path));
+    else if (isPackedDataset(path))
+      throw Failure(EINVAL, path + ": packed shards need an --output of their own");
+    else
+      std::ranges::move(listCorpus(job, path, totals), std::back_inserter(group.files));
   }
-  indexCorpusFiles(job, files, workers, totals);
+  for (CorpusFile& file : group.files)
+    file.name = std::filesystem::path(file.path).lexically_relative(group.root);
+  indexCorpusFiles(job, group, workers, totals);
+  return totals;
+}
+
+// Each directory gets its own index, and the selected files of one directory share one.
+IndexTotals indexInPlace(const IndexJob& job, const std::vector<std::string>& paths,
+                         Workers& workers) {
+  IndexTotals totals{.directories = 0};
+  std::map<std::filesystem::path, std::vector<CorpusFile>> selected;
+  for (const std::string& path : paths) {
+    if (!std::filesystem::is_directory(path)) {
+      selected[std::filesystem::path(path).parent_path()].push_back(
+          describeSelectedFile(job, path));
+      continue;
+    }
+    const IndexTotals part = indexOnePath(job, path, workers);
+    totals.files += part.files;
+    totals.samples += part.samples;
+    totals.unchangedFiles += part.unchangedFiles;
+    std::ranges::copy(part.warnings, std::back_inserter(totals.warnings));
+    ++totals.directories;
+  }
+  for (auto& [root, files] : selected) {
+    CorpusGroup group{.root = root,
+                      .directory = root / kSelectedIndexName,
+                      .files = std::move(files),
+                      .keepsOthers = true,
+                      .mayBeEmpty = true};
+    indexCorpusFiles(job, group, workers, totals);
+    ++totals.directories;
+  }
+  if (totals.samples == 0) throw Failure(ENODATA, "the files have no samples");
   return totals;
 }
 
 }  // namespace
 
-IndexTotals indexDataset(const IndexJob& job, Workers& workers) {
+IndexTotals indexDataset(const IndexJob& job, const std::vector<std::string>& names,
+                         Workers& workers) {
   try {
-    const bool isDirectory = std::filesystem::is_directory(job.source);
-    return isDirectory && isPackedDataset(job.source) ? indexPackedShards(job, workers)
-                                                      : indexCorpus(job, isDirectory, workers);
+    const auto paths = names.size() == 1 && !isPathPattern(names[0]) ? names : expandPaths(names);
+    if (paths.size() == 1) return indexOnePath(job, paths[0], workers);
+    return (job.output.empty() ? indexInPlace : indexIntoOutput)(job, paths, workers);
   } catch (const std::filesystem::filesystem_error& error) {
-    failOn(error.path1().empty() ? job.source : error.path1().string(), error.code().value());
+    failOn(error.path1().empty() ? names[0] : error.path1().string(), error.code().value());
   }
 }
 

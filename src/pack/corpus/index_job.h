@@ -12,7 +12,6 @@
 namespace trainfs::tfs::pack {
 
 struct IndexJob {
-  std::string source;
   std::string output;  // empty: the place where readers look by default
   std::vector<std::string> jsonlSuffixes{".jsonl", ".ndjson"};  // in lower case
   bool rereadsAll = false;
@@ -21,10 +20,13 @@ struct IndexJob {
 struct IndexTotals {
   uint64_t files = 0, samples = 0, unchangedFiles = 0;
   std::vector<std::string> warnings;
-  std::string directory;  // of the indexes
+  std::string directory;  // of the indexes, if there is only one
+  uint64_t directories = 1;
 };
 
-IndexTotals indexDataset(const IndexJob& job, Workers& workers);
+// `names` are paths and patterns.
+IndexTotals indexDataset(const IndexJob& job, const std::vector<std::string>& names,
+                         Workers& workers);
 
 // Throws if the shard has a binary index that differs from `index`.
 void verifyBinaryIndex(const std::string& directory, const ListedShard& listed,

@@ -35,7 +35,7 @@ uint64_t sourceDigest(const PackJob& job, const SourceFile& listed) {
 
 }  // namespace
 
-void compareWithSource(PackJob job, Workers& workers) {
+void compareWithSource(const PackJob& job, Workers& workers) {
   std::vector<SourceFile> files = listSource(job, workers).files;
   announceDownload(job.source, files, workers);
   applyNaming(files, job.options, job.plan);

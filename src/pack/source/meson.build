@@ -1,1 +1,1 @@
-engine_sources += files('compare.cc', 'naming.cc', 'row_reader.cc', 'warnings.cc')
+engine_sources += files('compare.cc', 'listing.cc', 'naming.cc', 'patterns.cc', 'row_reader.cc', 'warnings.cc')

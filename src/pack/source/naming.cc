@@ -183,9 +183,9 @@ std::vector<std::string> numberClasses(std::vector<SourceFile>& files, ClassFold
 }
 
 // Without the suffix of the compression, a file and its compressed copy get the same name.
-void nameJsonlFiles(std::vector<SourceFile>& files) {
+void nameJsonlFiles(std::vector<SourceFile>& files, const SourceOptions& options) {
   for (SourceFile& file : files) {
-    if (const std::string_view name = jsonlName(file.name); !name.empty())
+    if (const std::string_view name = jsonlName(file, options.jsonlSuffixes); !name.empty())
       storeAs(file, std::string(name));
     else
       file.extraReason = "it is not a JSONL file";
@@ -231,7 +231,7 @@ std::vector<std::string> applyNaming(std::vector<SourceFile>& files, const Sourc
                                      const PlanOptions& plan) {
   if (!options.changesFiles()) return {};
   if (options.takesRows == true) {
-    nameJsonlFiles(files);
+    nameJsonlFiles(files, options);
   } else {
     if (options.keyEndsAtLastDot == true) endKeysAtLastDot(files);
     if (options.pairedFolders) pairFolders(files, *options.pairedFolders);

@@ -18,6 +18,7 @@ struct SourceOptions {
   std::optional<bool> followsLinks, skipsHidden, keyEndsAtLastDot, takesRows;
   std::optional<std::vector<std::string>> pairedFolders;
   ClassFolder classes = ClassFolder::kNone;
+  std::vector<std::string> jsonlSuffixes;  // besides the usual ones; in lower case
 
   ScanOptions scan() const { return {followsLinks == true, skipsHidden == true}; }
   // False: the shards have exactly the files of a plain scan, under their own names.

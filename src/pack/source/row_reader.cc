@@ -88,8 +88,14 @@ class ZstdStreamDecoder final : public StreamDecoder {
                                                                       ZSTD_freeDCtx};
 };
 
+std::string_view withoutStreamSuffix(std::string_view name) {
+  const std::string last = lowerCase(name.substr(std::min(name.rfind('.'), name.size())));
+  if (last == ".gz" || last == ".zst" || last == ".zstd") name.remove_suffix(last.size());
+  return name;
+}
+
 std::unique_ptr<StreamDecoder> streamDecoderFor(std::string_view name) {
-  const std::string suffix = lowerCase(name.substr(jsonlName(name).size()));
+  const std::string suffix = lowerCase(name.substr(withoutStreamSuffix(name).size()));
   if (suffix.empty()) return nullptr;
   if (suffix == ".gz") return std::make_unique<GzipStreamDecoder>();
   return std::make_unique<ZstdStreamDecoder>();
@@ -97,16 +103,27 @@ std::unique_ptr<StreamDecoder> streamDecoderFor(std::string_view name) {
 
 }  // namespace
 
-std::string_view jsonlName(std::string_view name) {
-  const auto extensionOf = [](std::string_view path) {
-    return lowerCase(path.substr(std::min(path.rfind('.'), path.size())));
+std::string_view jsonlName(const SourceFile& file, const std::vector<std::string>& moreSuffixes) {
+  if (file.name[file.name.rfind('/') + 1] == '.') return {};  // such as macOS's ._a.jsonl
+  const std::string_view name = withoutStreamSuffix(file.name);
+  const std::string plain = lowerCase(name), whole = lowerCase(file.name);
+  const auto has = [&](std::string_view suffix) {
+    return plain.ends_with(suffix) || whole.ends_with(suffix);
   };
-  if (name.substr(name.rfind('/') + 1).starts_with('.')) return {};  // such as macOS's ._a.jsonl
-  if (const std::string last = extensionOf(name);
-      last == ".gz" || last == ".zst" || last == ".zstd")
-    name.remove_suffix(last.size());
-  const std::string extension = extensionOf(name);
-  return extension == ".jsonl" || extension == ".ndjson" ? name : std::string_view();
+  const bool isJsonl = has(".jsonl") || has(".ndjson") || std::ranges::any_of(moreSuffixes, has) ||
+                       (has(".json") && (file.isSelected || plain != whole));
+  return isJsonl ? name : std::string_view();
+}
+
+bool beginsWithRows(const std::string& source, const SourceFile& file) {
+  try {
+    RowReader reader(source, file);
+    for (int count = 0; count < 2; ++count)
+      if (const auto row = reader.next(); !row || !isJsonRow(row->text)) return false;
+    return true;
+  } catch (const Failure&) {
+    return false;
+  }
 }
 
 std::string rowKey(std::string_view jsonlName, uint64_t row) {
@@ -126,7 +143,9 @@ RowReader::~RowReader() = default;
 std::optional<JsonlRow> RowReader::next() {
   while (true) {
     try {
-      if (const auto row = splitter_.next(); row || hasEnded_) return row;
+      const auto row = splitter_.next();
+      if (row) isSingleArray_ = ++rows_ == 1 && row->text.starts_with('[');
+      if (row || hasEnded_) return row;
     } catch (const Failure& failure) {
       fail(failure.code, failure.what());
     }
@@ -140,9 +159,18 @@ std::optional<JsonlRow> RowReader::next() {
 }
 
 void RowReader::check(const JsonlRow& row) const {
-  if (!isJsonRow(row.text))
-    fail(EBADMSG,
-         fmt::format("line {} is not one JSON value in UTF-8; correct or remove it", row.line));
+  if (isJsonRow(row.text)) return;
+  const char* cause = jsonlFaultCause(row.text, rows_ == 1);
+  fail(EBADMSG, fmt::format("line {} is not one JSON value in UTF-8; {}", row.line,
+                            cause != nullptr ? cause : "correct or remove it"));
+}
+
+std::string RowReader::warning() const {
+  try {
+    return isSingleArray_ ? file_.path() + ": " + judgeSingleArray(listed_.name) : "";
+  } catch (const Failure& failure) {
+    fail(failure.code, failure.what());
+  }
 }
 
 std::string_view RowReader::readText() {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "pack/files.h"
 #include "pack/jsonl_rows.h"
@@ -15,8 +16,11 @@ namespace trainfs::tfs::pack {
 
 inline constexpr std::string_view kRowType = "json";
 
-// "a.jsonl" for "a.jsonl" and "a.jsonl.gz". Empty if the name is not that of a JSONL file.
-std::string_view jsonlName(std::string_view name);
+// "a.jsonl" for "a.jsonl" and "a.jsonl.gz". Empty if the name is not that of a JSONL file. A .json
+// file is one if it is compressed or selected, because other ones often describe their corpus.
+std::string_view jsonlName(const SourceFile& file, const std::vector<std::string>& moreSuffixes);
+// True if the file can be read, and its first two lines are rows.
+bool beginsWithRows(const std::string& source, const SourceFile& file);
 // "a.jsonl/000000012". Rows count from 0, without blank lines.
 std::string rowKey(std::string_view jsonlName, uint64_t row);
 
@@ -31,6 +35,8 @@ class RowReader {
   std::optional<JsonlRow> next();
   // Throws unless the row is valid JSON.
   void check(const JsonlRow& row) const;
+  // At the end: a warning about the whole file, or an empty string. See judgeSingleArray().
+  std::string warning() const;
   uint64_t readBytes() const { return readBytes_; }  // of the file as it is stored
 
  private:
@@ -43,9 +49,9 @@ class RowReader {
   std::unique_ptr<StreamDecoder> decoder_;  // null for plain text
   std::string stored_, decoded_;
   std::string_view input_;  // the unused part of stored_
-  uint64_t readBytes_ = 0;
+  uint64_t readBytes_ = 0, rows_ = 0;
   JsonlSplitter splitter_;
-  bool hasEnded_ = false;
+  bool hasEnded_ = false, isSingleArray_ = false;
 };
 
 }  // namespace trainfs::tfs::pack

@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <set>
 
@@ -97,7 +98,8 @@ SourceWarning brokenLinksWarning(const std::vector<Notice>& skipped) {
                       "the link");
 }
 
-SourceWarning hiddenFoldersWarning(const std::vector<SourceFile>& files, bool takesRows) {
+SourceWarning hiddenFoldersWarning(const std::vector<SourceFile>& files,
+                                   const SourceOptions& options) {
   WarnedNames folders;
   std::string_view last;
   for (const SourceFile& file : files) {
@@ -105,7 +107,9 @@ SourceWarning hiddenFoldersWarning(const std::vector<SourceFile>& files, bool ta
     const size_t begin = name.starts_with('.') ? 0 : name.find("/.");
     const size_t end = begin == std::string_view::npos ? begin : name.find('/', begin + 1);
     if (end == std::string_view::npos) continue;
-    if ((takesRows ? jsonlName(name) : splitName(name).type).empty()) continue;
+    if ((options.takesRows == true ? jsonlName(file, options.jsonlSuffixes) : splitName(name).type)
+            .empty())
+      continue;
     if (const auto folder = name.substr(0, end); std::exchange(last, folder) != folder)
       folders.add(folder);
   }
@@ -114,31 +118,81 @@ SourceWarning hiddenFoldersWarning(const std::vector<SourceFile>& files, bool ta
                       "--hidden-dirs skip to leave them out, or else --hidden-dirs keep");
 }
 
-SourceWarning wholeJsonlWarning(const std::vector<SourceFile>& files) {
+enum class CorpusFormat : uint8_t { kNone, kJsonl, kJson, kContainer };
+
+CorpusFormat corpusFormatOf(std::string_view name) {
+  constexpr auto kContainers =
+      std::to_array<std::string_view>({".arrow", ".parquet", ".tar", ".tfrecord", ".tgz"});
+  const std::string lowerName = lowerCase(name.substr(name.rfind('/') + 1));
+  const std::string_view plain = withoutCompressedSuffix(lowerName);
+  const auto has = [&](std::string_view suffix) { return plain.ends_with(suffix); };
+  if (plain.starts_with('.')) return CorpusFormat::kNone;
+  if (has(".jsonl") || has(".ndjson")) return CorpusFormat::kJsonl;
+  if (has(".json")) return CorpusFormat::kJson;
+  return std::ranges::any_of(kContainers, has) ? CorpusFormat::kContainer : CorpusFormat::kNone;
+}
+
+// The files of that format, except parts of ordinary samples, such as 1.json beside 1.jpg.
+std::vector<const SourceFile*> loneCorpusFiles(const std::vector<SourceFile>& files,
+                                               CorpusFormat format) {
+  std::vector<const SourceFile*> lone;
+  for (auto file = files.begin(); file != files.end();) {
+    const std::string_view key = splitName(file->name).key;
+    const size_t before = lone.size();
+    bool hasPartner = false;
+    for (; file != files.end() && splitName(file->name).key == key; ++file) {
+      const CorpusFormat found = corpusFormatOf(file->name);
+      if (found == format) lone.push_back(&*file);
+      hasPartner |= found == CorpusFormat::kNone;
+    }
+    if (hasPartner) lone.resize(before);
+  }
+  return lone;
+}
+
+SourceWarning wholeJsonlWarning(const std::vector<SourceFile>& files, const RowProbe& hasRows) {
+  constexpr size_t kProbesMax = 16;
+  constexpr uint64_t kSampleBytesMax = 1 << 20;  // a larger .json file is taken for a corpus
   WarnedNames names;
   for (const SourceFile& file : files)
-    if (!jsonlName(file.name).empty()) names.add(file.name);
+    if (corpusFormatOf(file.name) == CorpusFormat::kJsonl) names.add(file.name);
+  auto unsure = loneCorpusFiles(files, CorpusFormat::kJson);
+  std::ranges::sort(unsure, {}, [](const SourceFile* file) {
+    return std::pair(UINT64_MAX - file->sizeBytes, file);
+  });
+  size_t probes = 0;
+  for (const SourceFile* file : unsure)
+    if (file->sizeBytes > kSampleBytesMax ||
+        (!file->isReleased && probes++ < kProbesMax && hasRows(*file)))
+      names.add(file->name);
   return warningAbout(names, "jsonl_files", "--jsonl",
                       "{} is packed as a whole file; use --jsonl rows to make each row a sample, "
                       "or else --jsonl files");
 }
 
-bool mayHaveJsonRows(std::string_view lowerName) {
-  lowerName = withoutCompressedSuffix(lowerName);
-  return lowerName.ends_with(".json") || lowerName.ends_with(".jsonl") ||
-         lowerName.ends_with(".ndjson");
+SourceWarning wholeContainerWarning(const std::vector<SourceFile>& files) {
+  WarnedNames names;
+  for (const SourceFile* file : loneCorpusFiles(files, CorpusFormat::kContainer))
+    names.add(file->name);
+  return warningAbout(names, "corpus_files", "--jsonl",
+                      "{} is packed as a whole file, though it may have many samples; see "
+                      "ParquetDataset, TarDataset and ShardWriter, or else use --jsonl files");
 }
 
-SourceWarning unreadRowsWarning(const std::vector<SourceFile>& files) {
+SourceWarning unreadRowsWarning(const std::vector<SourceFile>& files,
+                                const SourceOptions& options) {
   WarnedNames names;
   for (const SourceFile& file : files) {
     // Programs keep their own JSON files under hidden names, such as .tfs-index/corpus.json.
     if (file.name.starts_with('.') || file.name.find("/.") != std::string::npos) continue;
-    if (jsonlName(file.name).empty() && mayHaveJsonRows(lowerCase(file.name))) names.add(file.name);
+    if (jsonlName(file, options.jsonlSuffixes).empty() &&
+        corpusFormatOf(file.name) != CorpusFormat::kNone)
+      names.add(file.name);
   }
   return warningAbout(names, "unread_rows", "--jsonl",
-                      "{} gives no samples, since --jsonl rows reads only .jsonl, .jsonl.gz and "
-                      ".jsonl.zst; rename or convert it, or move it away");
+                      "{} gives no samples, since --jsonl rows reads only .jsonl, and .jsonl or "
+                      ".json with .gz or .zst; add --suffix if it has JSON Lines, convert it, or "
+                      "select the other files with a pattern");
 }
 
 // Looks for files such as labels/1.txt whose sample is in images/.
@@ -166,18 +220,22 @@ SourceWarning unpairedWarning(const std::vector<SourceFile>& files) {
 
 }  // namespace
 
-std::vector<SourceWarning> findWarnings(const SourceTree& tree, const SourceOptions& options) {
+std::vector<SourceWarning> findWarnings(const SourceTree& tree, const SourceOptions& options,
+                                        const RowProbe& hasRows) {
   std::vector<SourceWarning> warnings;
   const bool takesRows = options.takesRows == true;
-  if (!options.takesRows.has_value()) warnings.push_back(wholeJsonlWarning(tree.files));
-  if (takesRows) warnings.push_back(unreadRowsWarning(tree.files));
+  if (!options.takesRows.has_value()) {
+    warnings.push_back(wholeJsonlWarning(tree.files, hasRows));
+    warnings.push_back(wholeContainerWarning(tree.files));
+  }
+  if (takesRows) warnings.push_back(unreadRowsWarning(tree.files, options));
   if (!takesRows && !options.keyEndsAtLastDot.has_value())
     warnings.push_back(dotsWarning(tree.files));
   if (!options.followsLinks.has_value()) warnings.push_back(linkedFoldersWarning(tree.skipped));
   warnings.push_back(repeatedFoldersWarning(tree.skipped));
   warnings.push_back(brokenLinksWarning(tree.skipped));
   if (!options.skipsHidden.has_value())
-    warnings.push_back(hiddenFoldersWarning(tree.files, takesRows));
+    warnings.push_back(hiddenFoldersWarning(tree.files, options));
   if (!takesRows && !options.pairedFolders.has_value())
     warnings.push_back(unpairedWarning(tree.files));
   std::erase_if(warnings, [](const SourceWarning& warning) { return warning.count == 0; });

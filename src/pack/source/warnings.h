@@ -1,6 +1,7 @@
 // Finds what in a source is likely to give other samples than the user expects. Pure.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -16,9 +17,13 @@ struct SourceWarning {
   std::string message;
 };
 
+// Whether a file has JSON Lines. It is called for at most 16 small files.
+using RowProbe = std::function<bool(const SourceFile&)>;
+
 // `tree` has the names of the source. An option that was given prevents the warning about its
 // default.
-std::vector<SourceWarning> findWarnings(const SourceTree& tree, const SourceOptions& options);
+std::vector<SourceWarning> findWarnings(const SourceTree& tree, const SourceOptions& options,
+                                        const RowProbe& hasRows);
 
 SourceWarning incompleteWarning(const std::vector<Notice>& incomplete);
 

@@ -158,3 +158,50 @@ touch corpus/e.jsonl.xz
 refused 22 "e.jsonl.xz gives no samples" --strict --jsonl rows corpus never
 gzip -k corpus/a.jsonl
 refused 22 "would both be stored as a.jsonl" --jsonl rows corpus never
+
+echo "-- corpora under other names"
+mkdir c4 tables
+rows 1 3 | gzip >c4/train.0.json.gz
+rows 4 6 | zstd -q >c4/train.1.json.zst
+warns 1 jsonl_files --jsonl c4
+packs 6 --jsonl rows c4
+expect "$(rows 1 6)" stored_rows out
+rows 7 8 >c4/val.json
+warns 1 jsonl_files --jsonl c4/val.json
+refused 22 "val.json gives no samples.*--suffix" --strict --jsonl rows c4 never
+packs 8 --jsonl rows --suffix json c4
+packs 2 --jsonl rows 'c4/val*'
+refused 4 "--suffix needs --jsonl rows" --suffix json c4 never
+touch tables/{1,2}.parquet
+warns 2 corpus_files --jsonl tables
+touch tables/{1,2}.jpg
+rows 1 2 | gzip | tee tables/1.json.gz >tables/2.json.gz
+packs 2 tables
+for each in '[{}, {}]:one JSON array' '[\n{}\n]:one JSON array' '{}\r{}\r:end in CR' '{\n}:indented'; do
+  printf %b "${each%:*}" | gzip >broken/other.json.gz
+  refused 74 "other.json.gz: .*${each#*:}" --jsonl rows broken/other.json.gz failed
+done
+echo '[{}, {}]' >broken/array.jsonl
+refused 22 "one JSON array, and gives one sample" --strict --jsonl rows broken/array.jsonl failed
+
+echo "-- patterns and lists"
+packs 2 --classes top 'pets/train/*/*.jpg'
+packs 3 pets/{val,train} 'pets/**/cat/?.jpg'
+expect "train/cat/1.jpg train/dog/1.jpg val/cat/1.jpg" members
+printf '\xef\xbb\xbfc4/train.{0..1}.* \r\n\r\nc4/val.json' >list
+packs 8 --jsonl rows --files-from list
+refused 74 "val.json: it is in the shards, but not" --verify --jsonl rows 'c4/train*' out
+refused 2 "train.2.\*: no file matches" --jsonl rows 'c4/train.{0..2}.*' never
+refused 61 "no paths" --files-from /dev/null never
+for _ in 1 2; do "$tfs" pack -q --strict --jsonl rows 'c4/*' c4/packed; done
+
+echo "-- a compressed type has one name in all samples"
+make_files captions/{1,2,3}.{txt,cls}
+rows 1 100 >captions/2.txt
+: >captions/3.txt
+for codec in lz4 zstd; do
+  packs 3 -c $codec captions
+  expect "$(echo {1,2,3}.{cls,txt."${codec%d}"})" members
+done
+truncate -s 65M captions/3.txt
+refused 0 "3.txt may stay uncompressed.*webdataset" -c lz4 captions large

@@ -1,6 +1,7 @@
 // tfs index: the command line and the result. docs/formats/indexes.md.
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "admin/output/json_text.h"
@@ -8,6 +9,7 @@
 #include "pack/corpus/index_job.h"
 #include "pack/files.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/pack/source_options.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -15,6 +17,7 @@ namespace {
 
 struct IndexArguments {
   pack::IndexJob job;
+  std::vector<std::string> lists;
   unsigned threads = 8;
   bool quiet = false, json = false;
 };
@@ -24,23 +27,15 @@ OptionTable indexOptions(IndexArguments& arguments) {
     arguments.job.output = value;
     return value.empty() ? "--output needs a directory" : "";
   };
-  const auto takeSuffix = [&](const std::string& value) -> std::string {
-    const size_t begin = value.find_first_not_of("*.");
-    if (begin == std::string::npos) return "--suffix needs the end of a file name, such as .json";
-    arguments.job.jsonlSuffixes.push_back("." + lowerCase(value.substr(begin)));
-    return {};
-  };
   const auto takeThreads = [&](const std::string& value) {
     constexpr ValueRange kRange{1, 256};
     const auto number = kRange.parse(value);
     if (number) arguments.threads = *number;
     return number ? "" : "--threads must be " + kRange.describe() + ", not '" + value + "'";
   };
-  return {{"output", 'o', takeOutput},
-          {"suffix", 0, takeSuffix},
-          {"force", 'f', arguments.job.rereadsAll},
-          {"threads", 'j', takeThreads},
-          {"quiet", 'q', arguments.quiet},
+  return {{"output", 'o', takeOutput},          jsonlSuffixOption(arguments.job.jsonlSuffixes),
+          {"files-from", 'T', arguments.lists}, {"force", 'f', arguments.job.rereadsAll},
+          {"threads", 'j', takeThreads},        {"quiet", 'q', arguments.quiet},
           {"json", 0, arguments.json}};
 }
 
@@ -58,7 +53,9 @@ void printIndexTotals(const IndexArguments& arguments, const pack::IndexTotals& 
                    {"warnings", totals.warnings.size()}});
   } else if (!arguments.quiet) {
     fmt::print("indexed {} samples of {} files ({} unchanged) in {}\n", totals.samples,
-               totals.files, totals.unchangedFiles, printable(totals.directory));
+               totals.files, totals.unchangedFiles,
+               totals.directories == 1 ? printable(totals.directory)
+                                       : fmt::format("{} directories", totals.directories));
   }
 }
 
@@ -66,14 +63,14 @@ int runIndex(int argc, char** argv) {
   IndexArguments arguments;
   const auto [exitStatus, paths] = readCommandLine(kIndex, argc, argv, indexOptions(arguments));
   if (exitStatus) return *exitStatus;
-  if (paths.size() != 1 || paths[0].empty())
-    return usageError(kIndex.name, "expected one file or directory");
-  arguments.job.source = paths[0];
+  if ((paths.empty() && arguments.lists.empty()) || std::ranges::any_of(paths, &std::string::empty))
+    return usageError(kIndex.name, "expected files, directories or patterns");
   pack::Workers workers(warningsOf(kIndex.name), arguments.threads, arguments.quiet);
   return reportingFailures(kIndex.name, [&] {
-    pack::refuseUrl(arguments.job.source);
+    const auto names = withListedPaths(paths, arguments.lists);
+    std::ranges::for_each(names, pack::refuseUrl);
     pack::refuseUrl(arguments.job.output);
-    printIndexTotals(arguments, indexDataset(arguments.job, workers), workers);
+    printIndexTotals(arguments, indexDataset(arguments.job, names, workers), workers);
     return 0;
   });
 }
@@ -81,12 +78,15 @@ int runIndex(int argc, char** argv) {
 }  // namespace
 
 const Command kIndex = {"index", "index JSONL files, tar files or shards for random access",
-                        R"(Usage: tfs index [OPTION]... PATH
+                        R"(Usage: tfs index [OPTION]... PATH...
 Indexes a JSONL file, a WebDataset tar file, or all such files below a directory, so that
 JsonlDataset and TarDataset of the Python package read them in place. Run it again after the files
 have changed. In a directory of tfs pack, it adds or repairs the binary indexes of the shards.
+A PATH may be a quoted pattern with *, ?, [], **, {a,b} or {000..127}.
 
-  -o, --output DIR     write the index to DIR (default: PATH/.tfs-index, or beside a single file)
+  -o, --output DIR     write the index to DIR (default: PATH/.tfs-index, or beside the files)
+  -T, --files-from FILE
+                       read further PATHs from FILE, one on each line; - is standard input
       --suffix SUFFIX  also take files with this suffix as JSONL, besides .jsonl and .ndjson
   -f, --force          also read the files whose size and time have not changed
   -j, --threads N      work on N files at once, 1 to 256 (default: 8)
@@ -95,6 +95,7 @@ have changed. In a directory of tfs pack, it adds or repairs the binary indexes 
 
 Examples:
   tfs index /mnt/trainfs/corpora/web
+  tfs index '/mnt/trainfs/corpora/laion/train-{000..127}.tar'
   tfs index --suffix .json --output /mnt/trainfs/indexes/c4 /mnt/shared/c4
 )",
                         runIndex};

@@ -1,1 +1,1 @@
-tfs_sources += files('index_command.cc', 'pack.cc')
+tfs_sources += files('index_command.cc', 'pack.cc', 'source_options.cc')

@@ -11,6 +11,7 @@
 #include "pack/files.h"
 #include "pack/pack_job.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/pack/source_options.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -30,6 +31,7 @@ CommandOption packThreadsOption(unsigned& threads) {
 
 struct PackArguments {
   pack::PackJob job;
+  std::vector<std::string> lists;
   unsigned threads = kPackThreadsDefault;
   bool verifies = false, quiet = false, json = false;
 };
@@ -60,6 +62,7 @@ OptionTable packSourceOptions(pack::SourceOptions& options) {
           packChoiceOption("linked-dirs", "follow", "skip", options.followsLinks),
           packChoiceOption("hidden-dirs", "skip", "keep", options.skipsHidden),
           packChoiceOption("jsonl", "rows", "files", options.takesRows),
+          jsonlSuffixOption(options.jsonlSuffixes),
           {"pair", 0, takePair},
           {"classes", 0, takeClasses}};
 }
@@ -107,6 +110,7 @@ OptionTable packOptions(PackArguments& arguments) {
       {"incomplete", 0, takeIncomplete},
       {"no-shuffle", 0, [&] { plan.shuffles = false; }},
       {"seed", 0, takeSeed},
+      {"files-from", 'T', arguments.lists},
       {"strict", 0, arguments.job.isStrict},
       {"verify", 0, arguments.verifies},
       packThreadsOption(arguments.threads),
@@ -137,7 +141,8 @@ pack::PackTotals packOrPrintRefusal(const PackArguments& arguments, pack::Worker
 }
 
 pack::PackTotals verifyPacked(const pack::PackJob& job, pack::Workers& workers) {
-  if (job.source.empty() || !job.options.changesFiles()) return verifyDataset(job, workers);
+  if (job.source.empty() || (job.selected.empty() && !job.options.changesFiles()))
+    return verifyDataset(job, workers);
   const auto totals = verifyDataset({.target = job.target}, workers);
   if (workers.code() == 0) compareWithSource(job, workers);
   return totals;
@@ -176,24 +181,29 @@ int runPack(int argc, char** argv) {
   PackArguments arguments;
   const auto [exitStatus, paths] = readCommandLine(kPack, argc, argv, packOptions(arguments));
   if (exitStatus) return *exitStatus;
-  if ((paths.size() != 2 && (paths.size() != 1 || !arguments.verifies)) ||
+  const bool hasSource = paths.size() > 1 || !arguments.lists.empty();
+  if (paths.empty() || (!hasSource && !arguments.verifies) ||
       std::ranges::any_of(paths, &std::string::empty))
-    return usageError(kPack.name, arguments.verifies ? "expected [SOURCE] TARGET"
-                                                     : "expected two directories: SOURCE TARGET");
+    return usageError(kPack.name, arguments.verifies ? "expected [SOURCE]... TARGET"
+                                                     : "expected SOURCE... TARGET");
   if (const char* option = optionNotForRows(arguments.job);
       option != nullptr && arguments.job.options.takesRows == true)
     return usageError(kPack.name, fmt::format("{} does not apply to --jsonl rows", option));
-  if (paths.size() == 2) arguments.job.source = paths.front();
+  if (!arguments.job.options.jsonlSuffixes.empty() && arguments.job.options.takesRows != true)
+    return usageError(kPack.name, "--suffix needs --jsonl rows");
   arguments.job.target = paths.back();
   pack::Workers workers(warningsOf(kPack.name), arguments.threads, arguments.quiet);
   return reportingFailures(kPack.name, [&] {
     std::ranges::for_each(paths, pack::refuseUrl);
+    if (hasSource)
+      selectSource(arguments.job,
+                   withListedPaths({paths.begin(), paths.end() - 1}, arguments.lists));
     const auto totals = arguments.verifies ? verifyPacked(arguments.job, workers)
                                            : packOrPrintRefusal(arguments, workers);
-    if (arguments.verifies && paths.size() == 2 && workers.code() == EBADMSG)
+    if (arguments.verifies && hasSource && workers.code() == EBADMSG)
       workers.warn(
           "a comparison needs the same --key-end, --linked-dirs, --hidden-dirs, --pair, "
-          "--classes, --jsonl, --parts and --incomplete as the packing");
+          "--classes, --jsonl, --suffix, --parts and --incomplete as the packing");
     printPackTotals(arguments, totals, workers.failures());
     return workers.code();
   });
@@ -232,20 +242,23 @@ int runUnpack(int argc, char** argv) {
 }  // namespace
 
 const Command kPack = {"pack", "pack a tree of samples into WebDataset shards",
-                       R"(Usage: tfs pack [OPTION]... SOURCE TARGET
-       tfs pack --verify [SOURCE] TARGET
+                       R"(Usage: tfs pack [OPTION]... SOURCE... TARGET
+       tfs pack --verify [SOURCE]... TARGET
 Packs the files below SOURCE into tar shards with an index, in the new directory TARGET. Files that
 differ only after the first dot of their name, such as 0001.jpg and 0001.txt, are one sample. If
-the command is interrupted, run it again to continue.
+the command is interrupted, run it again to continue. A SOURCE is a directory, a file, or a quoted
+pattern with *, ?, [], **, {a,b} or {000..127}.
 
+  -T, --files-from FILE  read further SOURCEs from FILE, one on each line; - is standard input
       --strict           pack nothing if there is a warning; each says what to do
       --key-end WHERE    first-dot (default), or last-dot: cat.1.jpg and cat.2.jpg are two samples
       --linked-dirs HOW  skip (default) or follow symbolic links to directories
       --hidden-dirs HOW  keep (default) or skip directories whose names begin with a dot
       --pair FOLDERS     make one sample of images/1.jpg and labels/1.txt, with 'images,labels'
       --classes WHICH    add a class number (cls) from each sample's top or parent folder
-      --jsonl WHAT       files (default), or rows: each row of .jsonl, .jsonl.gz and .jsonl.zst
-                         files is a sample; SOURCE may then be one file
+      --jsonl WHAT       files (default), or rows: each row of .jsonl, .jsonl.gz, .jsonl.zst,
+                         .json.gz and .json.zst files is a sample
+      --suffix SUFFIX    also take the rows of files with this suffix, such as .json
   -s, --shard-size SIZE  aim at shards of this size (default: 256M)
   -c, --compress CODEC   lz4, zstd or none (default), for each file that is not compressed media
       --split-by-type    write aligned shards for each type, on the tiers that the rules name
@@ -262,7 +275,7 @@ the command is interrupted, run it again to continue.
 Examples:
   tfs pack --strict /mnt/trainfs/raw/coco /mnt/trainfs/datasets/coco
   tfs pack --strict --classes top imagenet/train imagenet-train
-  tfs pack --strict --jsonl rows corpus corpus-packed
+  tfs pack --strict --jsonl rows 'c4/en/c4-train.*.json.gz' c4-train
   tfs pack --compress zstd --split-by-type --parts txt,jpg,mp4 clips clips-packed
   tfs pack --verify clips clips-packed
 )",
