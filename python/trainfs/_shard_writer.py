@@ -9,6 +9,7 @@ import json
 import operator
 import os
 import re
+import warnings
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -21,6 +22,11 @@ _INDEX_BYTES_MAX = 64 << 20  # a shard ends early if its JSON index reaches abou
 _COMPRESSED_BYTES_MAX = 64 << 20
 _MODE = 0o644
 _SUFFIXES = {"none": "", "lz4": ".lz4", "zstd": ".zst"}
+# As in src/pack/codec.cc. Only the type decides, so that other readers find it under one key in all samples.
+_PLAIN_TYPES = re.compile(
+    r"cls|(.*\.)?(7z|aac|avi|avif|br|bz2|flac|gif|gz|heic|jp2|jpeg|jpg|jxl|lz4|m4a|m4v|mkv|mov|mp3|mp4|mpeg|mpg|ogg|ogv"
+    r"|opus|parquet|png|tgz|webm|webp|xz|zip|zst)"
+)
 
 
 def _header_block(name: bytes, kind: bytes, size: int) -> bytes:
@@ -46,13 +52,30 @@ def _escaped(name: str) -> str:
     return re.sub("[%\0-\x1f\x7f\udc80-\udcff]", lambda found: f"%{_raw(found[0])[0]:02X}", name)
 
 
+def _without_numpy(value: Any) -> Any:
+    """Turns the numbers of NumPy and PyTorch into those of Python, also in arrays, lists and dictionaries."""
+    if isinstance(value, dict):
+        return {_without_numpy(key): _without_numpy(each) for key, each in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_without_numpy(each) for each in value]
+    is_time = getattr(getattr(value, "dtype", None), "kind", None) in ("m", "M")  # it would lose its unit
+    return value.tolist() if hasattr(value, "tolist") and not is_time else value
+
+
 def _content(name: str, kind: str, value: Any) -> bytes:
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     if isinstance(value, str):
         return value.encode()
-    if kind.rpartition(".")[2] == "json" or type(value) in (int, float):
-        return json.dumps(value).encode()
+    if kind.rpartition(".")[2] == "json":
+        with contextlib.suppress(TypeError):  # most values need no conversion
+            return json.dumps(value).encode()
+        try:
+            return json.dumps(_without_numpy(value)).encode()
+        except TypeError as error:
+            raise TypeError(f"{name}: {error}; convert that value to a string or a number") from None
+    if isinstance(number := _without_numpy(value), (int, float)):
+        return json.dumps(int(number) if isinstance(number, bool) else number).encode()
     raise TypeError(f"{name} is a {type(value).__name__}; give bytes, a string or a number, or use the type json")
 
 
@@ -198,10 +221,16 @@ class ShardWriter:
 
     def _write_member(self, tar: BinaryIO, key: str, kind: str, content: bytes, may_compress: bool) -> None:
         stored, codec = content, "none"
-        if self._compress and may_compress and len(content) <= _COMPRESSED_BYTES_MAX:
-            frame = self._compress(content)
-            if len(frame) < len(content) - len(content) // 20:
+        if self._compress and not _PLAIN_TYPES.fullmatch(kind.lower()):
+            frame = self._compress(content) if may_compress and len(content) <= _COMPRESSED_BYTES_MAX else None
+            if frame and len(frame) <= _COMPRESSED_BYTES_MAX:
                 stored, codec = frame, self._codec
+            else:
+                warnings.warn(
+                    f"a value of the type {kind} stays uncompressed, since it has about 64 MiB or more, or its "
+                    "compressed name is taken; webdataset may find the type under two keys, so omit compress for it",
+                    stacklevel=3,
+                )
         tar.write(_tar_header(_raw(f"{key}.{kind}{_SUFFIXES[codec]}"), len(stored)))
         place = [0, tar.tell(), len(stored), len(content)]
         tar.write(stored)

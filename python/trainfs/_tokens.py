@@ -10,14 +10,15 @@ import math
 import operator
 import os
 import re
-import stat
 import struct
 import time
-from collections.abc import Callable
+import warnings
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from ._dataset import OpenShard, ShardedDataset, digest, list_files, split_evenly
-from ._storage import MountStorage, open_storage
+from ._sources import Paths, alternatives, distinct, matches, open_paths, summary
+from ._storage import MountStorage
 from .volume import Volume
 
 _MEGATRON_HEADER = struct.Struct("<9sQBQQ")  # magic, version, type, sequences, documents
@@ -28,7 +29,12 @@ _MEGATRON_CACHE = re.compile(
     r"|_(doc|sample|shuffle)_idx\.npy$|_indexmap_[^/]*\.npy$"
 )
 _NPY_MAGIC, _NPY_HEADER_BYTES_MAX = b"\x93NUMPY", 16 << 10
-_LLM_C_MAGICS = tuple(number.to_bytes(4, "little") for number in (20240520, 20240801))
+_LLM_C_HEADER, _LLM_C_HEADER_BYTES = struct.Struct("<III"), 1024  # magic, version, tokens
+_LLM_C_FORMATS = {20240520: (1, "<u2"), 20240801: (7, "<u4")}  # the version and the type for each magic number
+# The tokenizer, the bytes of a token, which older versions omit, and the number of tokens.
+_DATATROVE_METADATA = re.compile(rb"[^\n]*?(?:\|([24]))?\r?\n([0-9]{1,19})(?:\s|$)")
+_DATATROVE_METADATA_BYTES_MAX = 16 << 10
+_DATATROVE_COMPANIONS = (".ds.index", ".ds.metadata", ".ds.loss")
 _PROBED_FILES_MAX, _PROBES, _PROBE_BYTES = 64, 4, 4096  # for the identity
 _RECHECK_SECONDS = 5  # through the library, where each check is a request
 
@@ -50,16 +56,17 @@ class _TokenFile(NamedTuple):
 class TokenDataset(ShardedDataset):
     """A sample is a NumPy array of `length` consecutive tokens. A window starts every `stride` tokens of each file.
 
-    `path` is a file, the prefix of Megatron's .bin and .idx, or a directory with files of one kind. Raw files need
-    `dtype`, and `offset` if they have a header of that many bytes. The arrays have the type int64, as PyTorch's
-    embeddings and losses need. No window spans two files, and the rest of a file that fills no window is left out.
+    `path` is a file, the prefix of Megatron's .bin and .idx, a directory, a pattern, or a list of these. The files are
+    of one kind: NumPy, Megatron, llm.c, datatrove or raw. Raw files need `dtype`, and `offset` if they have a header of
+    that many bytes. The arrays have the type int64, as PyTorch's embeddings and losses need. No window spans two files,
+    and the rest of a file that fills no window is left out.
     """
 
     keyed_shuffle = True
 
     def __init__(
         self,
-        path: str | os.PathLike[str],
+        path: Paths,
         length: int,
         *,
         dtype: Any = None,
@@ -74,18 +81,23 @@ class TokenDataset(ShardedDataset):
         self.length, self.stride = operator.index(length), operator.index(length if stride is None else stride)
         if self.length < 1 or self.stride < 1 or (offset or 0) < 0:
             raise ValueError("length and stride must be at least 1, and offset at least 0")
-        self._storage, path = open_storage(path, volume)
+        self._storage, names = open_paths(path, volume)
+        path = summary(names)
         self._given = None if dtype is None else numpy.dtype(dtype), offset
         self._files: list[_TokenFile] = []
-        for each in self._list(path):
+        self._checked: set[str] = set()  # of the files that were released
+        for each in distinct(self._find(names)):
             file = self._assume(each) or self._describe(each, *self._given)
             if self._files and file.kind != (first := self._files[0]).kind:
                 found = f"{first.kind} files such as {first.path} and {file.kind} files such as {each}"
-                raise ValueError(f"{path} has {found}; give one file, or keep each kind in its own directory")
+                raise ValueError(f"{path} has {found}; give a pattern, or keep each kind in its own directory")
             self._files.append(file)
+        self.total_bytes = sum(file.size for file in self._files)
         self._shards = [(file, part) for file in self._files for part in split_evenly(self._windows(file), file.size)]
         if not self._shards:
-            raise ValueError(f"{path} has no .bin or .npy file with at least {length} tokens")
+            raise ValueError(f"{path} has no .bin, .npy or .ds file with at least {length} tokens")
+        if short := [file.path for file in self._files if not self._windows(file)]:
+            warnings.warn(f"{summary(short)} has fewer than {length} tokens, and gives no samples", stacklevel=2)
         super().__init__(self._storage, [len(part) for _, part in self._shards], read_ahead, transform)
 
     @functools.cached_property
@@ -102,15 +114,29 @@ class TokenDataset(ShardedDataset):
     def _windows(self, file: _TokenFile) -> int:
         return max((file.tokens - self.length) // self.stride + 1, 0)
 
+    def _find(self, names: list[str]) -> Iterator[str]:
+        for name in (each for given in names for each in alternatives(self._storage, given)):
+            if not self._exists(name) and self._exists(name + ".bin"):
+                yield name + ".bin"
+                continue
+            for path, is_directory in matches(self._storage, name):
+                if is_directory:
+                    yield from self._list(path)
+                elif path.endswith(".idx"):
+                    yield path.removesuffix(".idx") + ".bin"
+                elif not path.endswith(_DATATROVE_COMPANIONS) and (path == name or not _MEGATRON_CACHE.search(path)):
+                    yield path
+
     def _list(self, path: str) -> list[str]:
-        if not self._exists(path) and self._exists(path + ".bin"):
-            return [path + ".bin"]
-        if not stat.S_ISDIR(self._storage.status(path).st_mode):
-            return [path.removesuffix(".idx") + ".bin" if path.endswith(".idx") else path]
         if self._exists(path + ".bin") and self._exists(path + ".idx"):  # Megatron makes a directory of the prefix
             return [path + ".bin"]
-        names = sorted(list_files(self._storage, path, (".bin", ".npy")))
-        return [os.path.join(path, name) for name in names if not _MEGATRON_CACHE.search(name)]
+        if not (names := sorted(list_files(self._storage, path, (".bin", ".npy", ".ds")))):
+            raise ValueError(f"{path} has no .bin, .npy or .ds file; give other files by a pattern")
+        files = [os.path.join(path, name) for name in names if not _MEGATRON_CACHE.search(name)]
+        others = [file for file in files if not file.lower().endswith(".ds")]
+        if others and others != files:  # saved states of such a directory do not count its .ds files
+            warnings.warn(f"{path}: its .ds files are left out, since it has {others[0]}; give a pattern", stacklevel=5)
+        return others or files
 
     def _exists(self, path: str) -> bool:
         try:
@@ -127,7 +153,7 @@ class TokenDataset(ShardedDataset):
 
         Returns None if the file is not released, or if its name or size shows that it is not like the first.
         """
-        if not self._files or path[-4:].lower() != (first := self._files[0]).path[-4:].lower():
+        if not self._files or _suffix(path) != _suffix((first := self._files[0]).path):
             return None
         index, is_megatron = path.removesuffix(".bin") + ".idx", first.kind == "Megatron"
         if not self._storage.is_released(path) and not (
@@ -149,10 +175,12 @@ class TokenDataset(ShardedDataset):
             kind, (dtype, start, end) = "NumPy", _npy_layout(path, head)
         elif layout := self._megatron_layout(path):
             kind, (dtype, start, end) = "Megatron", layout
+        elif layout := _llm_c_layout(path, head, size, given, offset):
+            kind, (dtype, start, end) = "llm.c", layout
+        elif layout := self._datatrove_layout(path, size, given, offset):
+            kind, (dtype, start, end) = "datatrove", layout
         elif given is None:
-            raise ValueError(f'{path} has no .npy header and no .idx file; give its type, such as dtype="uint16"')
-        elif offset is None and head.startswith(_LLM_C_MAGICS):
-            raise ValueError(f"{path} begins with the header of llm.c; give offset=1024")
+            raise ValueError(f'{path} has no known header and no index file; give its type, such as dtype="uint16"')
         else:
             kind, dtype, start, end = "raw", given, offset or 0, size
         if given is not None and given != dtype:
@@ -162,7 +190,8 @@ class TokenDataset(ShardedDataset):
         if dtype.kind not in "iu":
             raise ValueError(f"{path} has the type {dtype}, but tokens are integers")
         if end != size:
-            raise ValueError(f"{path} has {size} bytes, but its header or its .idx file says {end}")
+            advice = "it is truncated, so copy it again" if size < end else "copy it again, or check dtype"
+            raise ValueError(f"{path} has {size} bytes, but its header or its index file says {end}; {advice}")
         if size < start or (size - start) % dtype.itemsize:
             raise ValueError(f"{path} does not hold a whole number of {dtype} tokens; check dtype and offset")
         return _TokenFile(path, kind, size, status.st_mtime_ns, dtype, start)
@@ -190,12 +219,34 @@ class TokenDataset(ShardedDataset):
         last = int.from_bytes(self._bytes(index, start + 12 * sequences - 8, 8), "little")
         return dtype, 0, last + length * dtype.itemsize
 
+    def _datatrove_layout(self, path: str, size: int, given: Any, offset: int | None) -> tuple[Any, int, int] | None:
+        """Returns the type, and where the tokens begin and end."""
+        import numpy
+
+        if _suffix(path) != ".ds":
+            return None
+        if self._exists(name := path + ".metadata"):
+            text = self._bytes(self._storage.open(name), 0, _DATATROVE_METADATA_BYTES_MAX)
+            if not (found := _DATATROVE_METADATA.match(text)):
+                raise ValueError(f"{name} does not have datatrove's tokenizer and number of tokens; copy it again")
+            width, tokens = int(found[1] or 0), int(found[2])
+        elif self._exists(name := path + ".index"):  # it has the end of each document, in tokens
+            index = self._storage.open(name)
+            if (length := self._storage.status(index).st_size) % 8:
+                raise ValueError(f"{name} is not a complete index of datatrove; copy it again")
+            width, tokens = 0, int.from_bytes(self._bytes(index, max(length - 8, 0), 8), "little")
+        else:
+            return None
+        width = width or (4 if size > 2 * tokens or (given is not None and given.itemsize == 4) else 2)
+        dtype = given if given is not None and given.itemsize == width else numpy.dtype(f"<u{width}")
+        return dtype, offset or 0, tokens * width
+
     def _paths(self, number: int) -> list[str]:
         return [self._shards[number][0].path]
 
     def _open_shard(self, number: int) -> OpenShard:
         file, part = self._shards[number]
-        if not file.is_checked:
+        if not file.is_checked and file.path not in self._checked:
             found = self._describe(file.path, *self._given)
             if found.kind != file.kind:
                 raise ValueError(
@@ -206,9 +257,17 @@ class TokenDataset(ShardedDataset):
                     f"{file.path} has another type or header size than {self._files[0].path}, and was released when "
                     "the dataset was opened; run `tfs bucket load` on the directory, and open the dataset again"
                 )
+            self._checked.add(file.path)
         shard = _TokenShard([file.path], part, self._windows(file))
         shard.source, shard.files[0] = file, self._storage.open(file.path)
         return shard
+
+    def _extents(self, shard: Any, first: int, last: int) -> list[tuple[int, int, int]]:
+        start, width = shard.source.offset, shard.source.dtype.itemsize
+        return [(0, start + first * self.stride * width, start + (last * self.stride + self.length) * width)]
+
+    def _name_in(self, shard: OpenShard, number: int) -> str:
+        return f"token {number * self.stride}"
 
     def _read(self, places: list[tuple[Any, int]]) -> list[Any]:
         import numpy
@@ -239,6 +298,29 @@ class TokenDataset(ShardedDataset):
 class _TokenShard(OpenShard):
     source: _TokenFile
     checked = -math.inf  # when the file was last compared with `source`
+
+
+def _suffix(path: str) -> str:
+    return os.path.splitext(path)[1].lower()
+
+
+def _llm_c_layout(path: str, head: bytes, size: int, given: Any, offset: int | None) -> tuple[Any, int, int] | None:
+    """Returns the type, and where the tokens begin and end."""
+    import numpy
+
+    magic, version, tokens = _LLM_C_HEADER.unpack_from(head.ljust(_LLM_C_HEADER.size, b"\0"))
+    if magic not in _LLM_C_FORMATS:
+        return None
+    known_version, name = _LLM_C_FORMATS[magic]
+    if version != known_version:
+        if given is None or offset is None:
+            raise ValueError(f"{path} has an llm.c header of the unknown version {version}; give dtype and offset=1024")
+        return None
+    dtype = numpy.dtype(name)
+    # Forks write wider tokens under the same magic number. A narrower type could hide a truncation.
+    if given is not None and given.itemsize >= dtype.itemsize and size == _LLM_C_HEADER_BYTES + tokens * given.itemsize:
+        dtype = given
+    return dtype, max(offset or 0, _LLM_C_HEADER_BYTES), _LLM_C_HEADER_BYTES + tokens * dtype.itemsize
 
 
 def _npy_layout(path: str, head: bytes) -> tuple[Any, int, int]:

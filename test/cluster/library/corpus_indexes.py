@@ -122,6 +122,15 @@ class Jsonl(Case):
             fcntl.flock(lock, fcntl.LOCK_EX)
             self.tfs("index", self.top, status=16, says="another tfs index")
 
+    def test_other_forms_of_json_are_named(self):
+        path = self.top / "a.json"
+        forms = {b"[{},{}]": "array", b"[\n{}]": "array", b"{}\r{}\r": "end in CR", "{}".encode("utf-16"): "UTF-16"}
+        for content, words in forms.items():
+            path.write_bytes(content)
+            self.tfs("index", path, status=74, says=f"a.json: .*{words}")
+        (self.top / "b.jsonl").write_text("[{},{}]")
+        self.tfs("index", self.top, says="(?s)a.json: skipped.*--suffix.*b.jsonl: the file is one JSON array")
+
     def test_changes_are_noticed(self):
         path, other = self.top / "a.jsonl", self.top / "b.jsonl"
         path.write_text("1\n2\n")
@@ -234,6 +243,73 @@ class Tars(Case):
         self.corrupt(*Path(".a.tar.tfs-index").glob("*.bidx"), lambda: everything(TarDataset(path)))
 
 
+class Patterns(Case):
+    NAMES = ("a/08.jsonl", "a/09.jsonl", "a/10.jsonl", "a/b/08.jsonl", "c[1]{x,y}/é.jsonl", "a/.h/08.jsonl")
+    CASES = (
+        (["a/*.jsonl"], [0, 1, 2]),
+        (["a/{10..08}.jsonl"], [2, 1, 0]),
+        (["{a/b,a}/0[^9].jsonl"], [3, 0]),
+        (["**/08.jsonl"], [0, 3]),
+        (["a/**"], [0, 1, 2, 3]),
+        (["a/*/"], [3]),
+        (["c[1]{x,y}/?.jsonl", "a/b", "a/b/08.jsonl"], [4, 3]),
+    )
+
+    def setUp(self):
+        super().setUp()
+        for number, name in enumerate(self.NAMES):
+            (self.top / name).parent.mkdir(exist_ok=True)
+            (self.top / name).write_text(f"{number}" + "\n" * number)
+
+    def check(self, patterns, expected, **options):
+        for root in self.top, self.url:
+            dataset = JsonlDataset([f"{root}/{each}" for each in patterns], **options)
+            self.assertEqual(everything(dataset), expected, patterns)
+
+    def test_the_command_and_the_datasets_find_the_same_files(self):
+        for patterns, expected in self.CASES:
+            paths = [f"{self.top}/{each}" for each in patterns]
+            self.assertEqual(self.tfs("index", "-o", "selected", *paths)["files"], len(expected), patterns)
+            self.check(patterns, expected, index="selected")
+            self.tfs("index", *paths)
+            self.check(patterns, expected)
+            for index in list(self.top.rglob(".*tfs-index*")):
+                shutil.rmtree(index)
+        for pattern, words in ("a/{08..11}.jsonl", "11.jsonl"), ("*/*.tar", "no file matches"):
+            self.tfs("index", self.top / pattern, status=2, says=words)
+            self.assertRaisesRegex(FileNotFoundError, words, JsonlDataset, f"{self.url}/{pattern}")
+        self.tfs("index", "{0..9999}{0..9999}", status=7, says="braces")
+        for paths, words in ("{0..9999}{0..9999}", "braces"), ([], "empty"), ([self.top, self.url], "one dataset"):
+            self.assertRaisesRegex(ValueError, words, JsonlDataset, paths)
+
+    def test_the_index_of_a_directory_serves_all_below_it(self):
+        self.tfs("index", self.top)
+        self.tfs("index", "-o", "above", self.top)
+        for patterns, expected in self.CASES:
+            self.check(patterns, expected)
+            self.check(patterns, expected, index="above")
+        self.assertEqual(JsonlDataset(self.top / "**/*.jsonl").identity, JsonlDataset(self.top).identity)
+
+    def test_selections_add_up_and_the_current_index_wins(self):
+        self.tfs("index", self.top / "a/0*")
+        self.assertRaisesRegex(ValueError, "10.jsonl: the index has no", JsonlDataset, self.top / "a")
+        self.tfs("index", self.top / "a/10.jsonl")
+        (self.top / "a/10.jsonl").write_text("7")
+        self.tfs("index", self.top / "a/{10,b/08}.jsonl")
+        self.check(["a"], [0, 1, 7, 3])
+
+    def test_files_and_packed_directories(self):
+        for number in "08", "09":
+            self.tfs("pack", "--jsonl", "rows", self.top / f"a/{number}.*", self.top / f"packed{number}")
+        (self.top / "packed09/shard-000000-000000.bidx").unlink()
+        for root in self.top, self.url:
+            self.assertEqual([each["json"] for each in everything(ShardDataset(f"{root}/packed*"))], [b"0", b"1"])
+            self.assertRaisesRegex(NotADirectoryError, "TarDataset", ShardDataset, f"{root}/packed08/*.tar")
+            self.assertEqual(FileDataset(f"{root}/*/1*").files, ["a/10.jsonl"])
+            found = everything(FileDataset([f"{root}/a/b", f"{root}/a/**/08.*"]))
+            self.assertEqual({each["__key__"]: int(each["data"]) for each in found}, {"08.jsonl": 0, "b/08.jsonl": 3})
+
+
 class Tokens(Case):
     tokens = numpy.arange(60000, 60103, dtype="<u2")
 
@@ -259,6 +335,44 @@ class Tokens(Case):
             self.assertEqual((len(dataset), dataset[3].dtype, dataset[3][0]), (4, numpy.int64, 60050))
             self.assertEqual(dataset.identity, TokenDataset(self.top, 50).identity)
         self.assertNotEqual(dataset.identity, TokenDataset(self.top, 51).identity)
+
+    def test_the_header_of_llm_c(self):
+        def write(magic, version, dtype):
+            header = struct.pack("<3i", magic, version, 103).ljust(1024, b"\0")
+            Path("c.bin").write_bytes(header + self.tokens.astype(dtype).tobytes())
+
+        for magic, version, dtype, wrong in (20240520, 1, "<u2", "<u4"), (20240801, 7, "<u4", "<u2"):
+            write(magic, version, dtype)
+            self.tokens.astype(dtype).tofile("plain")
+            for options in {}, {"dtype": dtype, "offset": 1024}:
+                dataset = TokenDataset("c.bin", 103, **options)
+                self.assertEqual(dataset[0].tolist(), self.tokens.tolist())
+                self.assertEqual(dataset.identity, TokenDataset("plain", 103, dtype=dtype).identity)
+            self.assertRaisesRegex(ValueError, "leave out dtype", TokenDataset, "c.bin", 4, dtype=wrong, offset=1024)
+            os.truncate("c.bin", 1100)
+            self.assertRaisesRegex(ValueError, "truncated", TokenDataset, "c.bin", 4, dtype=dtype, offset=1024)
+        write(20240520, 1, "<u4")
+        self.assertRaisesRegex(ValueError, "check dtype", TokenDataset, "c.bin", 4)
+        self.assertEqual(TokenDataset("c.bin", 4, dtype="uint32")[1][0], 60004)
+        write(20240520, 2, "<u2")
+        self.assertRaisesRegex(ValueError, "unknown version", TokenDataset, "c.bin", 4)
+
+    def test_datatrove_and_patterns(self):
+        for width in 2, 4:
+            for name in "a", "b":
+                self.tokens.astype(f"<u{width}").tofile(self.top / f"{name}.ds")
+            (self.top / "a.ds.metadata").write_text(f"gpt2|{width}\n103\n103 T")
+            (self.top / "b.ds.index").write_bytes(struct.pack("<2Q", 3, 103))
+            for path in self.top, f"{self.url}/*":
+                self.assertEqual([each[0] for each in everything(TokenDataset(path, 50))], [60000, 60050] * 2)
+            for path in self.top.glob("*.ds"):
+                os.truncate(path, 100 * width)
+                self.assertRaisesRegex(ValueError, "truncated", TokenDataset, path, 4)
+        for name in "m0", "m1":
+            self.write_megatron(self.top / name)
+        for pattern in "m{0..1}", "m*":
+            self.assertEqual(len(TokenDataset(self.top / pattern, 50)), 4)
+        self.assertWarnsRegex(UserWarning, ".ds files are left out", TokenDataset, self.top, 50)
 
     def test_the_caches_of_megatron_are_not_tokens(self):
         self.write_megatron(self.top / "web")
@@ -355,6 +469,19 @@ class Shards(Case):
         self.assertEqual(everything(ShardDataset(self.url, verify=True)), expected)
         self.assertEqual(self.tfs("pack", "--verify", self.top)["shards"], len(list(self.top.glob("*.tar"))))
         self.assertRaises(FileExistsError, ShardWriter, self.top)
+
+    def test_numpy_values_and_one_name_for_each_type(self):
+        values = {"cls": numpy.int64(3), "score": numpy.float32(0.5), "json": {numpy.uint8(1): [numpy.bool_(True)]}}
+        for codec in "lz4", "zstd":
+            with ShardWriter(self.top / codec, compress=codec) as writer:
+                for size in 0, 999:
+                    writer.write({**values, "txt": "a" * size, "jpg": bytes(size)})
+                self.assertRaises(TypeError, writer.write, {"npy": numpy.arange(1)})
+            first = ShardDataset(self.top / codec, verify=True)[0]
+            self.assertEqual([first[kind] for kind in (*values, "txt")], [b"3", b"0.5", b'{"1": [true]}', b""])
+            with tarfile.open(*self.top.glob(f"{codec}/*.tar")) as tar:
+                self.assertEqual(len({name.partition(".")[2] for name in tar.getnames()}), 5)
+            self.tfs("pack", "--verify", self.top / codec)
 
     def test_the_writer_refuses_what_would_be_read_differently(self):
         self.assertRaisesRegex(ValueError, "URL", ShardWriter, self.url)
