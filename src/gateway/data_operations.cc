@@ -1,4 +1,5 @@
-// OPEN, CREATE and APPEND. The protocol redirects each to a data node, which is this gateway too.
+// OPEN, GETFILECHECKSUM, CREATE and APPEND. The protocol redirects each to a data node, which is
+// this gateway too.
 #include <fcntl.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
@@ -8,6 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <random>
 
+#include "gateway/hdfs_checksum.h"
 #include "gateway/operations.h"
 #include "trainfs/types.h"
 
@@ -30,6 +32,43 @@ FileStatus statusOf(const Context& context, trainfs_file* file) {
   FileStatus status{};
   context.volume.check(trainfs_stat(nullptr, file, nullptr, 0, &status), context.request.path());
   return status;
+}
+
+// All pieces but the last have kTransferBytes.
+BodySource fileSource(const Context& context, const std::shared_ptr<trainfs_file>& file,
+                      uint64_t offset, uint64_t end) {
+  const std::shared_ptr<char[]> buffer = std::make_unique_for_overwrite<char[]>(kTransferBytes);
+  return [context, file, buffer, offset, end]() mutable {
+    const std::string& name = context.request.path();
+    const size_t wanted = std::min<uint64_t>(kTransferBytes, end - offset);
+    const size_t bytes =
+        context.volume.check(trainfs_pread(file.get(), buffer.get(), wanted, offset), name);
+    if (bytes < wanted)
+      throw RemoteError(403, "java.io.EOFException", name + " was truncated while it was read");
+    offset += bytes;
+    return std::string_view(buffer.get(), bytes);
+  };
+}
+
+// Spaces precede the JSON of a large file. So the client does not time out, other requests get a
+// turn, and the work ends when the client is gone.
+BodySource checksumSource(BodySource data) {
+  static_assert(kTransferBytes % kCrcChunkBytes == 0);
+  constexpr int kPiecesPerSpace = 16;
+  return [data = std::move(data), checksum = std::make_shared<HdfsChecksum>(),
+          text = std::string()]() mutable -> std::string_view {
+    if (!text.empty()) return {};
+    int pieces = 0;
+    for (std::string_view piece = data(); !piece.empty(); piece = data()) {
+      checksum->add(piece);
+      if (++pieces == kPiecesPerSpace) return " ";
+    }
+    const auto [algorithm, hex] = checksum->finish();
+    const nlohmann::json fields = {
+        {"algorithm", algorithm}, {"bytes", hex}, {"length", hex.size() / 2}};
+    text = jsonText({{"FileChecksum", fields}});
+    return text;
+  };
 }
 
 // Writes the body of the request to a file.
@@ -143,7 +182,7 @@ void checkCreate(const Context& context) {
 
 void openFile(const Context& context) {
   const std::string& path = context.request.path();
-  uint64_t offset = context.request.number("offset", 0).value_or(0);
+  const uint64_t offset = context.request.number("offset", 0).value_or(0);
   const uint64_t length = context.request.number("length", 0).value_or(INT64_MAX);
   const std::shared_ptr<trainfs_file> file = context.volume.open(path, O_RDONLY);
   const uint64_t size = statusOf(context, file.get()).size;
@@ -152,17 +191,14 @@ void openFile(const Context& context) {
                       fmt::format("Offset={} is beyond the end of {}, at {}", offset, path, size));
   if (redirects(context)) return;
   const uint64_t end = offset + std::min(length, size - offset);
-  const std::shared_ptr<char[]> buffer = std::make_unique_for_overwrite<char[]>(kTransferBytes);
-  context.http.streamData(end - offset, [context, file, buffer, offset, end]() mutable {
-    const std::string& name = context.request.path();
-    const size_t wanted = std::min<uint64_t>(kTransferBytes, end - offset);
-    const size_t bytes =
-        context.volume.check(trainfs_pread(file.get(), buffer.get(), wanted, offset), name);
-    if (bytes < wanted)
-      throw RemoteError(403, "java.io.EOFException", name + " was truncated while it was read");
-    offset += bytes;
-    return std::string_view(buffer.get(), bytes);
-  });
+  context.http.streamData(end - offset, fileSource(context, file, offset, end));
+}
+
+void getFileChecksum(const Context& context) {
+  const std::shared_ptr<trainfs_file> file = context.volume.open(context.request.path(), O_RDONLY);
+  if (redirects(context)) return;
+  const uint64_t size = statusOf(context, file.get()).size;
+  context.http.streamJson(checksumSource(fileSource(context, file, 0, size)));
 }
 
 void createFile(const Context& context) {

@@ -41,14 +41,24 @@ Descriptor gatewaySocket(const HostPort& at) {
 
 void Slots::acquire() {
   MutexLock lock(mutex_);
-  while (free_ == 0) released_.wait(lock);
-  --free_;
+  if (free_ > 0) {
+    --free_;
+    return;
+  }
+  Waiter waiter;
+  waiters_.push_back(&waiter);
+  while (!waiter.hasSlot) waiter.woken.wait(lock);
 }
 
 void Slots::release() {
   const MutexLock lock(mutex_);
-  ++free_;
-  released_.notify_one();
+  if (waiters_.empty()) {
+    ++free_;
+    return;
+  }
+  waiters_.front()->hasSlot = true;
+  waiters_.front()->woken.notify_one();
+  waiters_.pop_front();
 }
 
 struct Listener::Callbacks {

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -22,7 +23,8 @@ struct MHD_Daemon;
 
 namespace trainfs::gateway {
 
-// A semaphore. That of libstdc++ 12 can miss a wake-up.
+// A semaphore that serves its waiters in order. Otherwise a request that never waits for its
+// client, such as a checksum, could keep its slot for all its steps.
 class Slots {
  public:
   explicit Slots(uint32_t count) : free_(count) {}
@@ -30,8 +32,13 @@ class Slots {
   void release();
 
  private:
+  struct Waiter {
+    std::condition_variable woken;
+    bool hasSlot = false;
+  };
+
   Mutex mutex_;
-  std::condition_variable released_;
+  std::deque<Waiter*> waiters_ GUARDED_BY(mutex_);  // at most one for each connection
   uint32_t free_ GUARDED_BY(mutex_);
 };
 

@@ -27,6 +27,7 @@ struct Context {
 
 // data_operations.cc
 void openFile(const Context& context);
+void getFileChecksum(const Context& context);
 void createFile(const Context& context);
 void appendToFile(const Context& context);
 

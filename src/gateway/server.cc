@@ -16,6 +16,7 @@ struct Route {
 };
 constexpr auto kRoutes = std::to_array<Route>({
     {"OPEN", "GET", openFile},
+    {"GETFILECHECKSUM", "GET", getFileChecksum},
     {"GETFILESTATUS", "GET", getFileStatus},
     {"GETFILELINKSTATUS", "GET", getFileStatus},
     {"LISTSTATUS", "GET", listStatus},

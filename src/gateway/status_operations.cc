@@ -8,6 +8,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "gateway/hdfs_checksum.h"
 #include "gateway/operations.h"
 
 namespace trainfs::gateway {
@@ -15,8 +16,6 @@ namespace {
 
 using nlohmann::json;
 
-// Programs split their input by blocks, and a stripe would make the pieces too small.
-constexpr uint64_t kReportedBlockBytes = 128 << 20;
 // A listing is sorted in runs of this many entries.
 constexpr size_t kSortedEntriesMax = 65536;
 constexpr size_t kChunkBytes = 64 << 10;
@@ -313,7 +312,7 @@ void getSpace(const Context& context) {
 // Those of HDFS. A "trashInterval" of 0 leaves the trash to the client's configuration.
 void getServerDefaults(const Context& context) {
   const json fields = {{"blockSize", kReportedBlockBytes},
-                       {"bytesPerChecksum", 512},
+                       {"bytesPerChecksum", kCrcChunkBytes},
                        {"checksumType", 2},
                        {"encryptDataTransfer", false},
                        {"fileBufferSize", 4096},

@@ -60,6 +60,8 @@ public class HadoopClient {
     matches(" +none +inf +none +inf .*\n", shell("-count", "-u", tree));
     matches("(?s)Filesystem.*\nwebhdfs\\S+ +[1-9].*", shell("-df", root));
     equal(tree + "/a\n", shell("-find", tree, "-name", "a"));
+    // HDFS gives the same checksum for these bytes.
+    matches(".*\tMD5-of-0MD5-of-512CRC32C\t0+20+f6dc92a27fc289735564a87222f0d94c\n", shell("-checksum", tree + "/a"));
     shell("-get", tree, "fetched");
     equal("text", Files.readString(java.nio.file.Path.of("fetched/sub", NAME)));
     shell("-cp", "-p", tree, root + "/copy");
@@ -79,6 +81,11 @@ public class HadoopClient {
     equal("750 2 7\n", shell("-stat", "%a %r %b", file));
     shell("-put", "-f", "tree/a", root + "/tree/a");
     shell("-touchz", root + "/x/zero");
+    equal("MD5-of-0MD5-of-0CRC32", fs.getFileChecksum(new Path(root, "x/zero")).getAlgorithmName());
+    try (var large = new java.io.RandomAccessFile(mounted.resolve("x/zero").toFile(), "rw")) {
+      large.setLength(129 << 20);
+    }
+    equal("MD5-of-262144MD5-of-512CRC32C", fs.getFileChecksum(new Path(root, "x/zero")).getAlgorithmName());
     shell("-rm", file);
     shell("-rmdir", root + "/x/ü");
     shell("-rm", "-r", root + "/x");

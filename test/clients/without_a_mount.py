@@ -91,6 +91,16 @@ def test_the_webhdfs_of_fsspec(name):
     assert not fs.exists(f"/{name}") and not (MNT / name).exists()
 
 
+@pytest.mark.parametrize("cache", ["filecache", "blockcache"])
+def test_the_caches_of_fsspec_notice_a_change(name, tmp_path, cache):
+    options = {cache: {"cache_storage": str(tmp_path), "check_files": True}}
+    for data in b"one", b"two":
+        (MNT / name).write_bytes(data)
+        for root in f"webhdfs://localhost:{PORT}", URL:
+            with fsspec.open(f"{cache}::{root}/{name}", **options) as file:
+                assert file.read() == data
+
+
 @pytest.mark.parametrize("codec", ["none", "lz4", "zstd"])
 def test_shards(name, tmp_path, codec):
     import webdataset

@@ -111,6 +111,40 @@ class Gateway(unittest.TestCase):
         file.write_bytes(b"from the mount")
         self.assertEqual(call("GET", "OPEN", path), b"from the mount")
 
+    def test_checksums_equal_those_of_hdfs(self):
+        # HDFS 3.3.4 gave these for the same files.
+        one_block = "MD5-of-0MD5-of-512CRC32C", "000002000000000000000000"
+        several_blocks = "MD5-of-262144MD5-of-512CRC32C", "000002000000000000040000"
+        for size, (algorithm, sizes), md5 in (
+            (0, ("MD5-of-0MD5-of-0CRC32", "0" * 24), "70bc8f4b72a86921468bf8e8441dce51"),
+            (5, one_block, "343a325a63d05d3949041c3784cf068f"),
+            (512, one_block, "e6e61fbd4c76a34aad61c16d8e9352dd"),
+            (999, one_block, "4ca3656a36c4048b2857b5f7c1938179"),
+            (128 * MIB, one_block, "1d249ac772eef4c8a2b3847636c7bf92"),
+            (256 * MIB + 1, several_blocks, "929769f510746b44c1726a9dad8eddfa"),
+        ):
+            (SERVED / "summed").write_bytes(bytes(each % 251 for each in range(1000)))
+            os.truncate(SERVED / "summed", size)
+            body = send("GET", call("GET", "GETFILECHECKSUM", "/summed", noredirect="true")["Location"]).read()
+            self.assertEqual(
+                json.loads(body), {"FileChecksum": {"algorithm": algorithm, "bytes": sizes + md5, "length": 28}}
+            )
+            self.assertEqual(body.index(b"{"), size // (32 * MIB))
+
+    def test_a_checksum_needs_a_readable_file(self):
+        call("PUT", "CREATE", "/private", b"1", permission="600")
+        self.assertIn("FileChecksum", call("GET", "GETFILECHECKSUM", "/private", at="127.0.0.1:9873"))
+        self.assertEqual(call("GET", "GETFILECHECKSUM", "/private", user=OTHER, data="true"), DENIED)
+        self.assertEqual([call("GET", "GETFILECHECKSUM", each) for each in ("/", "/gone")], [MISSING] * 2)
+
+    def test_a_long_checksum_blocks_no_request_and_can_fail(self):
+        (SERVED / "endless").write_bytes(b"1")
+        os.truncate(SERVED / "endless", 1 << 40)
+        one_thread = "127.0.0.1:9871"
+        response = send("GET", url_of("GETFILECHECKSUM", "/endless", at=one_thread, data="true"))
+        self.assertEqual(call("POST", "TRUNCATE", "/endless", at=one_thread, user="root", newlength=0), TRUE)
+        self.assertRaises(http.client.IncompleteRead, response.read)
+
     def test_a_broken_upload_replaces_nothing(self):
         call("PUT", "CREATE", "/broken/f", b"precious")
         target = url_of("CREATE", "/broken/f", overwrite="true", data="true").partition("9870")[2]
@@ -351,7 +385,7 @@ class Gateway(unittest.TestCase):
         self.assertEqual(call("PUT", "RENAME", "/out0", destination="/../moved"), INVALID)
         self.assertEqual(call("GET", "DELETE", "/out0"), INVALID)
         self.assertEqual(call("PUT", "SETPERMISSION", "/", permission="4755"), INVALID)
-        self.assertEqual(call("GET", "GETFILECHECKSUM", "/"), (400, "UnsupportedOperationException"))
+        self.assertEqual(call("GET", "GETACLSTATUS", "/"), (400, "UnsupportedOperationException"))
         self.assertEqual(send("GET", "http://127.0.0.1:9870/").status, 404)
 
     def test_memory_does_not_grow_with_a_file(self):
