@@ -27,8 +27,14 @@ __all__ = ["TrainfsFile", "TrainfsFileSystem"]
 _OF_FSSPEC = ("skip_instance_cache", "use_listings_cache", "listings_expiry_time", "max_paths")
 # fsspec.open() passes its keywords to the file system. These are defaults for its files.
 _OF_FILES = ("block_size", "cache_type", "cache_options")
-# Hugging Face's datasets passes these for a compressed file, whatever the protocol.
-_OF_HTTP = ("client_kwargs",)
+# Programs pass these whatever the protocol.
+_OF_OTHER_PROTOCOLS = (
+    "asynchronous",  # Zarr, which then wraps a synchronous file system
+    "loop",  # with "batch_size", the other keywords of every asynchronous file system
+    "batch_size",
+    "client_kwargs",  # Hugging Face's datasets, for a compressed file
+    "anon",  # pandas, when it retries after a PermissionError
+)
 
 
 def _describe(name: str, status: Stat, destination: str | None) -> dict[str, Any]:
@@ -74,7 +80,7 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         self.fsync = str(fsync).lower() not in ("false", "0", "no", "off")  # fsspec's configuration gives strings
         self._default = (host, fsname) if host and fsname else None
         self._file_options = {name: options.pop(name) for name in _OF_FILES if name in options}
-        self._options = {name: value for name, value in options.items() if name not in _OF_FSSPEC + _OF_HTTP}
+        self._options = {name: value for name, value in options.items() if name not in _OF_FSSPEC + _OF_OTHER_PROTOCOLS}
         self._options["paths"] = choose_paths(paths)
         self._volumes: dict[tuple[str, str], Volume] = {}
 
@@ -157,7 +163,8 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         return volume.isfile(inside)
 
     def walk(self, *arguments: Any, **kwargs: Any) -> Any:
-        return super().walk(*arguments, **{"on_error": raise_if_outage, **kwargs})
+        # The asynchronous wrapper of fsspec needs a generator function.
+        yield from super().walk(*arguments, **{"on_error": raise_if_outage, **kwargs})
 
     def ls(self, path: Any, detail: bool = True, **kwargs: Any) -> list[Any]:
         volume, inside = self.resolve(path)

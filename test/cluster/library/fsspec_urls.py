@@ -1,5 +1,6 @@
 """What the random comparison leaves out: literal names, patterns, links, durability, and keys for one directory."""
 
+import asyncio
 import base64
 import contextlib
 import os
@@ -12,6 +13,7 @@ from pathlib import Path
 
 import fsspec
 import pytest
+from fsspec.implementations.asyn_wrapper import AsyncFileSystemWrapper
 
 import trainfs
 from trainfs._keys import parse_key_directory
@@ -91,6 +93,30 @@ def test_files(root, seen):
         assert not zipfile.is_zipfile(file)
     with pytest.raises(OSError, match="unknown option"):
         TrainfsFileSystem(sofft=True).exists(root)
+
+
+def test_keywords_of_other_protocols(root):
+    assert TrainfsFileSystem(asynchronous=False, loop=object(), batch_size=8, anon=True).isdir(root)
+
+
+def test_the_calls_of_zarr(root, seen):
+    plain, path = fsspec.url_to_fs(f"{root}/array", asynchronous=True)
+    store = pickle.loads(pickle.dumps(AsyncFileSystemWrapper(plain, asynchronous=True)))
+    chunks = [f"{path}/c/{row}/{column}" for row in range(3) for column in range(3)]
+
+    async def use():
+        await asyncio.gather(*(store._pipe_file(each, b"0123") for each in chunks))
+        assert await store._find(f"{path}/") == chunks
+        assert await store._ls(f"{path}/c/0", detail=False) == chunks[:3]
+        assert [f"{top}/{name}" async for top, _, names in store._walk(path) for name in names] == chunks
+        assert await store._cat_ranges(chunks[:3], [None, 1, -1], [None, 3, None]) == [b"0123", b"12", b"3"]
+        for key in "gone", "c", "c/0/0/zarr.json":  # Zarr takes only these errors for a missing key.
+            with pytest.raises((FileNotFoundError, IsADirectoryError, NotADirectoryError)):
+                await store._cat_file(f"{path}/{key}")
+        await store._rm(path, recursive=True)
+
+    asyncio.run(use())
+    assert not os.listdir(seen)
 
 
 def test_closing_and_copying_sync(root, monkeypatch):
