@@ -21,3 +21,15 @@ for source in ./clone ./clone/python "git+file://$WORK/clone" "git+file://$WORK/
   expect True env PATH="$WORK/path" PYTHONPATH="$WORK/installed" /usr/bin/python3 -c \
     'import trainfs; trainfs.shutdown(); print("libtrainfs" in open("/proc/self/maps").read())'
 done
+
+# The manual's commands also ask for the packages of the extra. Stubs stand in for them.
+for package in numpy torch; do
+  mkdir -p "stubs/$package-2.0.dist-info"
+  printf 'Metadata-Version: 2.1\nName: %s\nVersion: 2.0\n' "$package" >"stubs/$package-2.0.dist-info/METADATA"
+done
+/usr/bin/python3 -m pip wheel -q --no-index --no-cache-dir --no-build-isolation -w clone/build/packages ./clone
+/usr/bin/python3 -m venv --without-pip --system-site-packages environment
+pip="$WORK/environment/bin/python -m pip install --dry-run --no-index --no-cache-dir --no-build-isolation"
+sed -n "s|git+URL|git+file://localhost$WORK/clone|; s|^pip install|$pip|p" "$ROOT/docs/users/python.md" >commands
+env -C clone PYTHONPATH="$WORK/stubs" bash -e "$WORK/commands" >pip.log
+expect 3 count_lines '^Requirement already satisfied: torch' pip.log
