@@ -96,6 +96,21 @@ def read_records(wanted: Sequence[tuple[Index, int]]) -> list[bytes]:
     return records
 
 
+def read_record(index: Index, number: int) -> tuple[str, list[tuple[str, int, int, int]]]:
+    """Returns the key of one sample, and the type, tar file, offset and stored size of each member."""
+    (record,) = read_records([(index, number)])
+    checksum, count, key_length = RECORD.unpack_from(record)
+    if zlib.crc32(record[4:], number) != checksum:
+        raise index.corrupt()
+    at, members = RECORD.size + key_length, []
+    key = record[RECORD.size : at]
+    for _ in range(count):
+        offset, length, _, tar, _, type_length = MEMBER.unpack_from(record, at)
+        at += MEMBER.size + type_length
+        members.append((record[at - type_length : at].decode("utf-8", "surrogateescape").lower(), tar, offset, length))
+    return key.decode("utf-8", "surrogateescape"), members
+
+
 def _read_records_by_range(wanted: Sequence[tuple[Index, int]]) -> list[bytes]:
     bounds = _read([(index, HEADER.size + 8 * number, _BOUNDS.size) for index, number in wanted])
     ranges = []

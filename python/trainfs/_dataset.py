@@ -9,6 +9,7 @@ import errno
 import hashlib
 import itertools
 import json
+import math
 import operator
 import os
 import resource
@@ -18,13 +19,14 @@ import zlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
-from ._binary_index import CODECS, MEMBER, RECORD, Index, read_records
-from ._read_ahead import ReadAhead
-from ._storage import Storage
+from ._binary_index import CODECS, MEMBER, RECORD, Index, read_record, read_records
+from ._read_ahead import SAMPLE_BYTES_MAX, Job, ShardUse, background, reads_are_due, steps_of
+from ._storage import MountStorage, Storage
 
 SHARD_BYTES = 256 << 20  # larger files of a corpus count as several shards
-_OPEN_FILES_MAX = 4096  # of all datasets in a process, however high its limit is
-_OPEN_SHARDS_MAX = 128  # of one dataset; this bounds the memory for its indexes
+_OPEN_FILES_MAX = 8192  # of all datasets in a process, however high its limit is
+_OPEN_SHARDS_MAX = 2048  # of one dataset
+_COPIED_INDEXES_MAX = 128  # of one dataset; this bounds the memory for those that are not mapped
 _CALL_SHARE = 8  # one call of fetch() holds this fraction of the process's budget, even if those shards are evicted
 _PAGE_BYTES = 4096
 
@@ -37,9 +39,19 @@ def _file_budget() -> int:
     return min(resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2, _OPEN_FILES_MAX)
 
 
+def _raise_file_limit() -> None:
+    """The usual soft limit of 1,024 is too low for a window with blocks of as many shards."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft < (wanted := min(hard, 2 * _OPEN_FILES_MAX)):
+        with contextlib.suppress(OSError, ValueError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+
+
 def _charge_files(shards: dict[int, OpenShard], number: int, files: int) -> None:
     """Closes the oldest shards of any dataset, until the process is within its budget."""
     _open_files.extend([(weakref.ref(shards), number)] * files)
+    if len(_open_files) > _file_budget():
+        _raise_file_limit()
     budget = _file_budget()
     with contextlib.suppress(IndexError):  # other threads have emptied it
         while len(_open_files) > budget:
@@ -107,9 +119,15 @@ class OpenShard:
     def __init__(self, paths: list[str], numbers: range, total: int) -> None:
         self.paths, self.numbers = paths, numbers
         self.files: dict[int, Any] = {}  # those that are open
-        self.ahead = ReadAhead(len(numbers), total)
-        # With `types`, for each file: the bytes of the pages that were read, minus those of the skipped members.
-        self.surplus: collections.Counter[int] = collections.Counter()
+        self.use = ShardUse(len(numbers))
+        self.is_shuffled = False
+
+    def file(self, storage: Storage, number: int) -> Any:
+        if (file := self.files.get(number)) is None:
+            file = self.files.setdefault(number, storage.open(self.paths[number]))
+        if self.is_shuffled:
+            storage.expect_random_reads(file)
+        return file
 
     @property
     def files_max(self) -> int:
@@ -118,12 +136,15 @@ class OpenShard:
 
 
 class ShardedDataset(Dataset):
+    total_bytes: int
+    shards_at_once: int | None = None  # if open shards are costly: how many the sampler should mix
     _types: set[str] | None = None
+    _has_windows = False  # whether a sampler says what to read ahead
 
     def __init__(
         self, storage: Storage, sizes: list[int], read_ahead: bool, transform: Callable[[Any], Any] | None
     ) -> None:
-        self._storage, self._reads_ahead = storage, read_ahead
+        self._storage, self._reads_ahead = storage, read_ahead and isinstance(storage, MountStorage)
         self.shard_sizes: list[int] = sizes
         self._starts = [0, *itertools.accumulate(sizes)]
         self.transform = transform or unchanged
@@ -151,11 +172,15 @@ class ShardedDataset(Dataset):
             return shard
         shard = self._open.setdefault(number, self._open_shard(number))
         _charge_files(self._open, number, shard.files_max)
-        if len(self._open) > _OPEN_SHARDS_MAX:
+        shard.is_shuffled = self._has_windows
+        for each in list(shard.files):
+            shard.file(self._storage, each)
+        if len(self._open) > (_COPIED_INDEXES_MAX if self.shards_at_once else _OPEN_SHARDS_MAX):
             with contextlib.suppress(KeyError):
                 self._open.popitem(last=False)
         return shard
 
+    @reads_are_due()
     def fetch(self, indices: Sequence[int]) -> list[Any]:
         starts, total = self._starts, self._starts[-1]
         samples: list[Any] = []
@@ -186,31 +211,74 @@ class ShardedDataset(Dataset):
     def _read_and_prepare(
         self, places: list[tuple[OpenShard, int]], wanted: Iterable[tuple[OpenShard, int, list[int]]]
     ) -> list[Any]:
-        for shard, _, numbers in wanted:
-            if shard.ahead.is_busy_after(numbers):
-                if hasattr(shard, "index"):
+        for shard, _, numbers in () if self._has_windows and self._reads_ahead else wanted:
+            if shard.use.becomes_busy(numbers):
+                if hasattr(shard, "index") and len(self._open) <= _COPIED_INDEXES_MAX:
                     shard.index.copy_if_small()
                 if self._reads_ahead:
-                    files = shard.files
-                    if self._types is not None:  # only the files that consist mostly of the wanted types
-                        files = {tar: file for tar, file in list(files.items()) if shard.surplus[tar] > 0}
-                    shard.ahead.advance(self._storage, files, len(numbers))
+                    with contextlib.suppress(OSError, ValueError):  # The read of a sample reports its own error.
+                        shard.use.job = background.start(self._steps(shard, shard.use.first, shard.use.last))
         return self._read(places)
 
+    def expect_windows(self, window_bytes: float) -> bool:
+        """A sampler shuffles within that many bytes; 0 if it cannot tell. Returns whether it should read ahead."""
+        self._has_windows = 0 < window_bytes < math.inf
+        is_wanted = self._has_windows and self._reads_ahead
+        return is_wanted and (self._types is not None or self.total_bytes <= SAMPLE_BYTES_MAX * len(self))
+
+    def read_ahead_steps(self, samples: range) -> Job:
+        while samples:
+            number = bisect.bisect_right(self._starts, samples.start) - 1
+            shard, start = self._shard(number), samples.start - self._starts[number]
+            numbers = shard.numbers[start : start + len(samples)]
+            yield from self._steps(shard, numbers[0], numbers[-1])
+            samples = samples[len(numbers) :]
+
+    def _steps(self, shard: OpenShard, first: int, last: int) -> Job:
+        extents = [
+            (shard.file(self._storage, number), begin, end)
+            for number, begin, end in self._extents(shard, first, last)
+            if end - begin <= SAMPLE_BYTES_MAX * (last + 1 - first)
+        ]
+        return steps_of(self._storage, extents)
+
+    def _extents(self, shard: OpenShard, first: int, last: int) -> list[tuple[int, int, int]]:
+        """Returns where these samples begin and end in each file that consists mostly of the wanted types."""
+        bounds: dict[int, list[int]] = {}
+        surplus: collections.Counter[int] = collections.Counter()
+        for number in first, last:
+            for kind, tar, offset, length in read_record(shard.index, number)[1]:
+                bounds.setdefault(tar, []).extend((offset, offset + length))
+                surplus[tar] += length + _PAGE_BYTES if self._types is None or kind in self._types else -length
+        return [(tar, min(each), max(each)) for tar, each in bounds.items() if surplus[tar] > 0]
+
+    def sample_name(self, index: int) -> str:
+        number = bisect.bisect_right(self._starts, index) - 1
+        with contextlib.suppress(OSError, ValueError):
+            shard = self._shard(number)
+            return f"{shard.paths[0]}: {self._name_in(shard, shard.numbers[index - self._starts[number]])}"
+        return self._paths(number)[0]
+
+    def _name_in(self, shard: OpenShard, number: int) -> str:
+        return repr(read_record(shard.index, number)[0])
+
     def shard_nodes(self) -> list[list[str]]:
-        """Returns for each shard the nodes that store more than half of its files."""
-        groups = [self._paths(number) for number in range(len(self.shard_sizes))]
-        paths = list(dict.fromkeys(itertools.chain.from_iterable(groups)))
-        located = dict(zip(paths, self._storage.bytes_by_node(paths)))
-        homes = []
-        for group in groups:
-            total = 0
-            stored: collections.Counter[str] = collections.Counter()
-            for size, by_node in map(located.__getitem__, group):
-                total += size
-                stored.update(by_node)
-            homes.append(sorted(node for node, size in stored.items() if node and 2 * size > total))
-        return homes
+        return nodes_of(self._storage, [self._paths(number) for number in range(len(self.shard_sizes))])
+
+
+def nodes_of(storage: Storage, groups: list[list[str]]) -> list[list[str]]:
+    """Returns for each group of files the nodes that store more than half of it."""
+    paths = list(dict.fromkeys(itertools.chain.from_iterable(groups)))
+    located = dict(zip(paths, storage.bytes_by_node(paths)))
+    homes = []
+    for group in groups:
+        total = 0
+        stored: collections.Counter[str] = collections.Counter()
+        for size, by_node in map(located.__getitem__, group):
+            total += size
+            stored.update(by_node)
+        homes.append(sorted(node for node, size in stored.items() if node and 2 * size > total))
+    return homes
 
 
 def wanted_types(types: Iterable[str] | None) -> set[str] | None:
@@ -255,11 +323,9 @@ def read_members(
             at += member_bytes + type_length
             if (kind := kinds.get(stored := record[at - type_length : at])) is None:
                 kind = kinds[stored] = stored.decode("utf-8", "surrogateescape").lower()
-            if types is not None:
-                shard.surplus[tar] += length + _PAGE_BYTES if kind in types else -length
             if types is None or kind in types:
                 if (file := shard.files.get(tar)) is None:
-                    file = shard.files.setdefault(tar, storage.open(shard.paths[tar]))
+                    file = shard.file(storage, tar)
                 parts.append((sample, kind, codec, checksum, length, file))
                 ranges.append((file, offset, length))
     for (sample, kind, codec, checksum, length, file), data in zip(parts, storage.read_ranges(ranges)):

@@ -6,12 +6,19 @@ test/clients/frameworks/pytorch_frameworks.py checks this module against the rea
 
 from __future__ import annotations
 
+import functools
 import inspect
 import sys
+import warnings
+import weakref
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 _FIT_LOOPS = ("lightning.pytorch.loops.fit_loop", "pytorch_lightning.loops.fit_loop")
+_LOADER_STARTS = ("setup_data", "on_advance_start")  # the methods of a fit loop that can load and start its loaders
+_ACCELERATE = "accelerate.data_loader"
+_COUNTERS = (_ACCELERATE, "lightning.fabric.wrappers", "lightning_fabric.wrappers")
+_EPOCH_KEY = "trainfs_epoch"
 
 
 class Prepared(NamedTuple):
@@ -32,18 +39,18 @@ class Batching(NamedTuple):
         return samples // self.size if self.drop_last else -(-samples // self.size)
 
 
-def _callers(*modules: str, method: str | None = None) -> Iterator[Any]:
+def _callers(*modules: str, methods: tuple[str, ...] = ()) -> Iterator[Any]:
     """Yields `self` of each method on the stack that belongs to one of the modules."""
     frame = inspect.currentframe() if any(module in sys.modules for module in modules) else None
     while frame is not None:
-        is_wanted = frame.f_globals.get("__name__") in modules and method in (None, frame.f_code.co_name)
+        is_wanted = frame.f_globals.get("__name__") in modules and (not methods or frame.f_code.co_name in methods)
         if is_wanted and "self" in frame.f_locals:
             yield frame.f_locals["self"]
         frame = frame.f_back
 
 
 def accelerate_caller() -> Prepared | None:
-    callers = [vars(each) for each in _callers("accelerate.data_loader")]
+    callers = [vars(each) for each in _callers(_ACCELERATE)]
     if not callers:
         return None
     # A wrapper that shards has `num_processes`. A loader that dispatches batches from rank 0 has it in `state`.
@@ -51,13 +58,65 @@ def accelerate_caller() -> Prepared | None:
     return Prepared(processes, max(each.get("iteration", 0) for each in callers))
 
 
+def is_called_by_counter() -> bool:
+    """Whether a wrapper of the loader begins a pass, and sets the epoch to the number of its earlier passes."""
+    return any(True for _ in _callers(*_COUNTERS, methods=("__iter__",)))
+
+
+def _state_with_epoch(loader: weakref.ref[Any], sampler: Any) -> dict[str, Any]:
+    alive: Any = loader()
+    return {**type(alive).state_dict(alive), _EPOCH_KEY: sampler.epoch}
+
+
+def saved_accelerate_epoch(sampler: Any, is_chosen: bool) -> int | None:
+    """Returns the epoch of the state that a stateful loader of Accelerate is about to load.
+
+    Such a loader hides the sampler from torchdata, which saves only a count of batches. So this adds the epoch.
+    """
+    for wrapper in _callers(_ACCELERATE, methods=("__iter__",)):
+        if not vars(wrapper).get("use_stateful_dataloader"):
+            continue
+        loader = wrapper.base_dataloader
+        if type(loader.batch_sampler).__module__.startswith("torchdata"):
+            return None  # It saves the sampler's own state.
+        loader.state_dict = functools.partial(_state_with_epoch, weakref.ref(loader), sampler)
+        state = getattr(loader, "next_iter_state", None) or {}
+        if _EPOCH_KEY in state:
+            if is_finished := bool(state.get("_iterator_finished")):
+                loader.next_iter_state = None
+            return int(state[_EPOCH_KEY]) + is_finished
+        if state and not is_chosen:
+            warnings.warn(
+                "this checkpoint lacks the epoch; unless it is 0, call set_epoch() on the loader", stacklevel=3
+            )
+    return None
+
+
+def restart_early_lightning_loaders(is_in_wrong_epoch: bool) -> None:
+    """`estimated_stepping_batches` starts the loaders before Lightning has their states, so none gets its state."""
+    for loop in _callers(*_FIT_LOOPS, methods=("on_advance_start",)):
+        is_resuming = loop.restarting or getattr(loop, "is_resuming", False)
+        states = getattr(loop, "_combined_loader_states_to_load", None)
+        if is_resuming and states:
+            loop._combined_loader_states_to_load = []
+            loop._combined_loader._load_state_dicts(states)
+            iter(loop._data_fetcher)
+        elif is_resuming and is_in_wrong_epoch:
+            iter(loop._data_fetcher)
+
+
 def is_called_by_lightning() -> bool:
     return any(True for _ in _callers(*_FIT_LOOPS))
 
 
-def lightning_batches(sampler: Any) -> Batching | None:
+def is_lightning_in_mid_epoch() -> bool:
+    counts = [loop.epoch_progress.total for loop in _callers(*_FIT_LOOPS)]
+    return any(each.started > each.processed for each in counts)
+
+
+def _lightning_batches(sampler: Any) -> Batching | None:
     """Returns None unless the sampler's position has to agree with the batches that Lightning has counted."""
-    for loop in _callers(*_FIT_LOOPS, method="setup_data"):
+    for loop in _callers(*_FIT_LOOPS, methods=_LOADER_STARTS):
         combined = loop._combined_loader
         for loader, limit in zip(combined.flattened, combined.limits):
             batches: Any = getattr(loader, "batch_sampler", None)
@@ -69,7 +128,23 @@ def lightning_batches(sampler: Any) -> Batching | None:
     return None
 
 
+def check_lightning_finishes(sampler: Any, rest: range, length: int, world_size: int) -> None:
+    """Lightning takes the length once for all epochs, and subtracts the finished batches itself."""
+    if rest.stop > length:
+        raise ValueError(
+            f"Lightning would end the resumed epoch early on {world_size} ranks, and skip samples; "
+            "resume with as many ranks as before or fewer, or from a checkpoint at the end of an epoch"
+        )
+    if rest.start and (batches := _lightning_batches(sampler)):
+        needed = batches.count_for(len(rest))
+        if needed and batches.finished + needed > batches.count_for(length):
+            raise ValueError(
+                f"Lightning would end the resumed epoch early with batches of {batches.size}, and skip samples; "
+                "resume with the same batch size or a smaller one, or from a checkpoint at the end of an epoch"
+            )
+
+
 def lightning_epoch() -> int:
     """Returns the epoch that Lightning resumes, or 0. It starts the loader's workers before it calls `set_epoch`."""
-    loops = _callers(*_FIT_LOOPS, method="setup_data")
+    loops = _callers(*_FIT_LOOPS, methods=_LOADER_STARTS)
     return max((int(loop.epoch_progress.current.processed) for loop in loops), default=0)

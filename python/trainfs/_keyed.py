@@ -8,7 +8,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import itertools
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import numpy
@@ -32,21 +32,28 @@ def _scramble(words: Any) -> Any:
     return words ^ (words >> numpy.uint64(31))
 
 
+def _round_functions(key: int, bits: int, has_tables: bool) -> list[Callable[[Any], Any]]:
+    def function(addend: Any, halves: Any) -> Any:
+        return _scramble(halves.view(numpy.uint64) + addend).view(numpy.int64) & ((1 << bits) - 1)
+
+    rounds = [functools.partial(function, numpy.uint64(key_of(key, each))) for each in range(_ROUNDS)]
+    return [each(numpy.arange(1 << bits, dtype=numpy.int64)).take if has_tables else each for each in rounds]
+
+
 def permute(positions: Any, count: int, key: int) -> Any:
     """A bijection of range(count): a Feistel network, which is applied again to results that are out of range."""
     if count <= _TABLE_MAX:
         return numpy.argsort(_scramble(numpy.arange(count, dtype=numpy.uint64) + numpy.uint64(key)))[positions]
     bits = ((count - 1).bit_length() + 1) // 2
-    half, mask = numpy.uint64(bits), numpy.uint64((1 << bits) - 1)
-    keys = [numpy.uint64(key_of(key, each)) for each in range(_ROUNDS)]
-    values, pending = positions.astype(numpy.uint64), numpy.arange(len(positions))
+    rounds = _round_functions(key, bits, has_tables=1 << bits <= len(positions))
+    values, pending = positions.astype(numpy.int64), numpy.arange(len(positions))
     while len(pending):
-        left, right = values[pending] >> half, values[pending] & mask
-        for each in keys:
-            left, right = right, left ^ (_scramble(right + each) & mask)
-        values[pending] = (left << half) | right
-        pending = pending[values[pending] >= numpy.uint64(count)]
-    return values.astype(numpy.int64)
+        left, right = values[pending] >> bits, values[pending] & ((1 << bits) - 1)
+        for function in rounds:
+            left, right = right, left ^ function(right)
+        values[pending] = results = (left << bits) | right
+        pending = pending[results.view(numpy.uint64) >= numpy.uint64(count)]
+    return values
 
 
 def pieces(starts: Any, positions: Any) -> Iterator[tuple[int, Any]]:
@@ -54,6 +61,35 @@ def pieces(starts: Any, positions: Any) -> Iterator[tuple[int, Any]]:
     numbers = numpy.searchsorted(starts, positions, side="right") - 1
     for number in numpy.unique(numbers).tolist():
         yield number, numbers == number
+
+
+def _phase(plan: Plan, rank: int, source: int, total: int) -> int:
+    """Each rank has its own, so that a rare source does not come up on all ranks in the same step."""
+    return key_of(plan.order.seed, 6, plan.epoch, rank, source) % total
+
+
+def interleave(plan: Plan, rank: int, counts: list[int], positions: Any) -> Iterator[tuple[int, Any, Any]]:
+    """Yields each source with its slots in `positions`, and how many of its samples come before each.
+
+    A source takes evenly spaced positions, and the next ones divide the rest.
+    """
+    slots, total = numpy.arange(len(positions)), sum(counts)
+    for source, count in enumerate(counts):
+        if not len(slots):
+            break
+        scaled = positions.astype(object if total >> 31 else numpy.int64) * count + _phase(plan, rank, source, total)
+        before, is_taken = (scaled // total).astype(numpy.int64), scaled % total + count >= total
+        yield source, slots[is_taken], before[is_taken]
+        slots, positions, total = slots[~is_taken], (positions - before)[~is_taken], total - count
+
+
+def taken_before(plan: Plan, rank: int, counts: list[int], position: int) -> list[int]:
+    """Returns how many of the positions before this one interleave() gives to each source."""
+    taken, total = [], sum(counts)
+    for source, count in enumerate(counts):
+        taken.append((position * count + _phase(plan, rank, source, total)) // total if count else 0)
+        position, total = position - taken[-1], total - count
+    return taken
 
 
 class _Share:
@@ -110,19 +146,9 @@ class KeyedPlan(Plan):
         return self._last[1]
 
     def own_samples(self, rank: int, positions: Any) -> Any:
-        shares = self._shares(rank)
-        samples, slots = numpy.empty_like(positions), numpy.arange(len(positions))
-        total = sum(share.count for share in shares)
-        for source, share in enumerate(shares):
-            if not len(slots):
-                break
-            # A source takes evenly spaced positions, and the next ones divide the rest. Each rank has its own phase,
-            # so that a rare source does not come up on all ranks in the same step.
-            phase = key_of(self.order.seed, 6, self.epoch, rank, source) % total
-            scaled = positions.astype(object if total >> 31 else numpy.int64) * share.count + phase
-            before, is_taken = (scaled // total).astype(numpy.int64), scaled % total + share.count >= total
-            samples[slots[is_taken]] = self._rotated(source, share.samples(before[is_taken]))
-            slots, positions, total = slots[~is_taken], (positions - before)[~is_taken], total - share.count
+        shares, samples = self._shares(rank), numpy.empty_like(positions)
+        for source, slots, before in interleave(self, rank, [share.count for share in shares], positions):
+            samples[slots] = self._rotated(source, shares[source].samples(before))
         return samples
 
     def _rotated(self, source: int, samples: Any) -> Any:

@@ -18,6 +18,7 @@ from ._keyed import key_of
 
 READ_METHODS = ("__getitem__", "__getitems__")
 _REPEATED_SHARDS_MAX = 100_000  # of one source; a source that repeats more often is dealt without locality
+_ALL_SAMPLES = 1 << 62  # From this index on, a mix has every sample of its datasets, laid end to end.
 
 
 class Shards(NamedTuple):
@@ -29,7 +30,7 @@ def _one_shard(samples: int) -> Shards:
     return Shards([samples], lambda: [[]])
 
 
-def _joined(parts: Sequence[Shards]) -> Shards:
+def joined(parts: Sequence[Shards]) -> Shards:
     sizes = [size for part in parts for size in part.sizes]
     return Shards(sizes, lambda: [nodes for part in parts for nodes in part.nodes()])
 
@@ -69,12 +70,24 @@ def own_shards(dataset: Any) -> Shards | None:
     return Shards([int(size) for size in sizes], dataset.shard_nodes)
 
 
+def is_whole_mix(dataset: Any) -> bool:
+    return isinstance(dataset, MixedDataset) and sum(dataset.counts) == len(dataset)
+
+
+def leaves_of(dataset: Any, first: int = 0) -> list[tuple[int, Any]]:
+    """Returns the datasets of a concatenation, each with the index of its first sample."""
+    if not _is_torch(dataset, "ConcatDataset"):
+        return [(first, dataset)]
+    parts = zip(dataset.datasets, [0, *dataset.cumulative_sizes])
+    return [leaf for part, start in parts for leaf in leaves_of(part, first + start)]
+
+
 def sources_of(dataset: Any) -> list[Shards]:
     """Returns the shards of each dataset that the keyed shuffle must take from in proportion."""
-    if isinstance(dataset, MixedDataset) and sum(dataset.counts) == len(dataset):
+    if is_whole_mix(dataset):
         return [_repeated(source, count) for source, count in zip(dataset.datasets, dataset.counts)]
     if _is_torch(dataset, "ConcatDataset"):
-        return [_joined([source for part in dataset.datasets for source in sources_of(part)])]
+        return [joined([source for part in dataset.datasets for source in sources_of(part)])]
     return [own_shards(dataset) or _one_shard(len(dataset))]
 
 
@@ -82,7 +95,7 @@ def _repeated(dataset: Any, count: int) -> Shards:
     """The shards of `count` samples that a mix takes from a dataset: whole passes, then a part of each shard."""
     if not count:
         return _one_shard(0)
-    shards, (passes, rest) = _joined(sources_of(dataset)), divmod(count, len(dataset))
+    shards, (passes, rest) = joined(sources_of(dataset)), divmod(count, len(dataset))
     if passes > 1 and passes * len(shards.sizes) > _REPEATED_SHARDS_MAX:
         return _one_shard(count)
     ends = [0, *(-(-end * rest // len(dataset)) for end in itertools.accumulate(shards.sizes))]
@@ -150,7 +163,7 @@ def read_samples(dataset: Any, indices: list[Any]) -> Any:
     return [dataset[index] for index in indices]
 
 
-def _counts(weights: Sequence[float], samples: int) -> list[int]:
+def divide(weights: Sequence[float], samples: int) -> list[int]:
     """Divides the samples by the largest remainders, in exact arithmetic."""
     total = sum(map(Fraction, weights))
     exact = [Fraction(weight) * samples / total for weight in weights]
@@ -160,11 +173,18 @@ def _counts(weights: Sequence[float], samples: int) -> list[int]:
     return counts
 
 
+def first_indices(counts: Sequence[int], lengths: Sequence[int]) -> list[int]:
+    """Returns for each dataset of a mix the index from which the mix has all its samples in a row."""
+    shares, wholes = itertools.accumulate([0, *counts]), itertools.accumulate([_ALL_SAMPLES, *lengths])
+    return [share if count >= length else whole for count, length, share, whole in zip(counts, lengths, shares, wholes)]
+
+
 class MixedDataset:
     """Has `samples` samples, by default as many as the datasets together. Each dataset's share follows its weight.
 
-    A dataset that is smaller than its share repeats. Of a larger one, `seed` picks samples from all over it, the same
-    in every epoch. `counts` has the shares. The Sampler keeps the proportions on each rank throughout an epoch.
+    `counts` has the shares. The Sampler keeps the proportions on each rank, and reads each dataset through before it
+    repeats it, also across epochs. For a dataset that is larger than its share, it uses indices from 2**62 on. The
+    indices below len() have a fixed choice from all over such a dataset, which depends on `seed`.
     """
 
     keyed_shuffle = True
@@ -187,8 +207,9 @@ class MixedDataset:
             samples = sum(length for length, weight in zip(self._lengths, self.weights) if weight)
         if not 1 <= samples < 1 << 62 or samples != int(samples):
             raise ValueError(f"samples must be a whole number from 1 to 2**62, not {samples}")
-        self.counts = _counts(self.weights, int(samples))
+        self.counts = divide(self.weights, int(samples))
         self._starts = [0, *itertools.accumulate(self.counts)]
+        self._whole_starts = [*itertools.accumulate([_ALL_SAMPLES, *self._lengths])]
 
     @property
     def identity(self) -> str:
@@ -199,6 +220,9 @@ class MixedDataset:
 
     def locate(self, index: int) -> tuple[Any, int]:
         """Returns the dataset that a sample comes from, and the sample's index there."""
+        if _ALL_SAMPLES <= (index := operator.index(index)) < self._whole_starts[-1]:
+            number = bisect.bisect_right(self._whole_starts, index) - 1
+            return self.datasets[number], index - self._whole_starts[number]
         index = range(self._starts[-1])[index]
         number = bisect.bisect_right(self._starts, index) - 1
         length = self._lengths[number]

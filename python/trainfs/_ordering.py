@@ -9,12 +9,29 @@ from __future__ import annotations
 import dataclasses
 import functools
 import itertools
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, NamedTuple
 
 import numpy
 
 Span = tuple[int, int]  # the first sample, and the one after the last
+
+
+class Blocks(NamedTuple):
+    """The sizes of the default order."""
+
+    window: int  # the most samples that a rank shuffles at once; 0: those of all ranks
+    per_window: int  # 0: each shard is one block
+    shards: int  # the least number of shards whose blocks are shuffled together
+
+
+FULL_SHUFFLE = Blocks(0, 0, 0)
+
+
+class Window(NamedTuple):
+    source: int  # the number of the dataset in a mix
+    name: tuple[int, ...]
+    spans: Callable[[], Iterable[Span]]
 
 
 def short_name(node: str) -> str:
@@ -62,6 +79,10 @@ class Order:
     shard_nodes: Sequence[Sequence[str]] | None = None
     rank_nodes: Sequence[str] | None = None
     sources: Sequence[int] | None = None  # the number of shards of each dataset in a mix; None: no keyed shuffle
+    blocks: Blocks | None = None  # None: the windows have `window` whole shards
+
+    def without_places(self, world_size: int) -> Order:
+        return dataclasses.replace(self, world_size=world_size, shard_nodes=None, rank_nodes=None)
 
     @property
     def per_rank(self) -> int:
@@ -72,16 +93,16 @@ class Order:
         return ArrayPlan(self, epoch).take(rank, numpy.arange(self.per_rank))
 
     def deal_shards(self, shards: Sequence[int], room: list[int]) -> list[list[Span]]:
-        starts, local = self._starts, self._local_ranks
+        starts, local = self.starts, self.local_ranks
         dealt = deal([(starts[each], starts[each + 1]) for each in shards], [local[each] for each in shards], room)
         return dealt if self.shuffle else [sorted(spans) for spans in dealt]
 
     @functools.cached_property
-    def _starts(self) -> list[int]:
+    def starts(self) -> list[int]:
         return [0, *itertools.accumulate(self.shard_sizes or ())]
 
     @functools.cached_property
-    def _local_ranks(self) -> list[list[int]]:
+    def local_ranks(self) -> list[list[int]]:
         ranks: dict[str, list[int]] = {}
         for rank, node in enumerate(self.rank_nodes or ()):
             ranks.setdefault(short_name(node), []).append(rank)
@@ -109,6 +130,10 @@ class Plan:
 
     def own_samples(self, rank: int, positions: Any) -> Any:
         raise NotImplementedError
+
+    def windows_at(self, rank: int, position: int) -> list[Window]:
+        """Returns the windows that are in use at a position, and the next ones from their middle on."""
+        return []
 
     def take(self, rank: int, positions: Any) -> Any:
         """A rank that is short of samples repeats its first ones."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import collections
-import functools
 import itertools
 import os
 import queue
@@ -13,8 +12,6 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from typing import Any, NamedTuple, Optional
-
-from ._mixing import READ_METHODS, is_composite, locate, read_grouped, read_samples
 
 Fetch = Callable[[Sequence[int]], list[Any]]
 _Timed = tuple[list[Any], float]  # samples, and the seconds that it took to read them
@@ -146,42 +143,3 @@ class Tasks:
             yield Task(run, number, {number + ahead: coming[ahead] for ahead in wanted})
             coming.popleft()
             coming.extend(itertools.islice(source, 1))
-
-
-def _can_prefetch(dataset: Any) -> bool:
-    """Whether a sample is transform(fetch()). A `__getitem__` from outside this package may do anything else."""
-    methods = [getattr(type(dataset), name) for name in READ_METHODS if hasattr(type(dataset), name)]
-    is_own = all(str(getattr(method, "__module__", "")).startswith(f"{__package__}.") for method in methods)
-    return is_own and hasattr(dataset, "fetch") and hasattr(dataset, "transform")
-
-
-def _fetch_inner(dataset: Any, indices: Sequence[int]) -> list[Any]:
-    """Returns the innermost dataset of each sample, with the fetched sample or else with its index there."""
-    places = [locate(dataset, index) for index in indices]
-    found = read_grouped(places, lambda inner, wanted: inner.fetch(wanted) if _can_prefetch(inner) else wanted)
-    return [(inner, each) for (inner, _), each in zip(places, found)]
-
-
-def _complete(dataset: Any, fetched: list[Any]) -> list[Any]:
-    return [dataset.transform(each) for each in fetched] if _can_prefetch(dataset) else read_samples(dataset, fetched)
-
-
-class Batches:
-    """Runs in each worker. The user's code runs on its main thread, which keeps random numbers reproducible."""
-
-    def __init__(self, dataset: Any, streams: int, has_workers: bool) -> None:
-        self.dataset, self._streams, self._has_workers = dataset, streams, has_workers
-        self._prefetcher: Prefetcher | None = None
-
-    def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_prefetcher": None}
-
-    def __getitem__(self, task: Task) -> Any:
-        dataset, has_parts = self.dataset, is_composite(self.dataset)
-        if not has_parts and not _can_prefetch(dataset):
-            return read_samples(dataset, list(task.batches[task.number]))
-        if self._prefetcher is None or self._prefetcher.pid != os.getpid():
-            fetch = functools.partial(_fetch_inner, dataset) if has_parts else dataset.fetch
-            self._prefetcher = Prefetcher(fetch, self._streams, self._has_workers)
-        fetched = self._prefetcher.take(task)
-        return read_grouped(fetched, _complete) if has_parts else _complete(dataset, fetched)

@@ -1,53 +1,125 @@
-"""Brings the part of a shard that a process is working on into the page cache, which all workers share.
+"""Brings small samples into the page cache, which all workers share. Large reads cost far less than one for each.
 
-A sampler shuffles within a window of shards, so a node soon needs all of a shard, or of its rank's span in it. A few
-large reads then cost far less than one small read for each sample.
+One thread of each process does this, one step at a time. On a slow link it makes way for the reads that are due.
 """
 
 from __future__ import annotations
 
+import atexit
+import collections
+import contextlib
+import mmap
+import os
+import threading
 import time
+import weakref
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from ._storage import Storage
 
+Job = Iterator[int]  # a generator that yields the bytes of each step; it ends early if its owner drops it
+
+SAMPLE_BYTES_MAX = 64 << 10  # for larger samples, a read of their own is about as cheap
+_STEP_BYTES = 1 << 20
+# A link is slow if its last steps all took longer than this. While reads are due, the thread then pauses for a
+# multiple of the excess. It never stops for good, since those reads are slow because their data is not there yet.
+_QUICK_SECONDS, _QUICK_BYTES_PER_SECOND, _JUDGED_STEPS = 1e-3, 250e6, 4
+_PAUSE_FACTOR, _PAUSE_SECONDS_MAX, _POLL_SECONDS = 8, 10, 2e-3
 # A shard is busy once a process has read this many of its samples, and this fraction of them, in one period.
 _BUSY_SAMPLES_MIN, _BUSY_FRACTION = 32, 1 / 1024
 _PERIOD_SECONDS = 60  # after that, the pages may be gone, or the rank may have another span
-# Each further sample reads ahead the larger of these: bytes, and samples of the average size.
-_STEP_BYTES, _STEP_SAMPLES = 1 << 20, 16
+
+_due = mmap.mmap(-1, 4096)  # a byte for each thread, which forked workers share; a collision only loses a hint
 
 
-class ReadAhead:
-    """For a shard of `samples` samples, in files that have `total`. Threads need no lock, since it only gives hints."""
+@contextlib.contextmanager
+def reads_are_due() -> Iterator[None]:
+    slot = threading.get_native_id() % len(_due)
+    _due[slot] = 1
+    try:
+        yield
+    finally:
+        _due[slot] = 0
 
-    def __init__(self, samples: int, total: int) -> None:
-        self._total, self._busy_reads = total, max(_BUSY_SAMPLES_MIN, samples * _BUSY_FRACTION)
-        self._begin_period()
 
-    def _begin_period(self) -> None:
-        self._end = time.monotonic() + _PERIOD_SECONDS
-        self._reads, self._first, self._last = 0, self._total, 0
-        self._regions: dict[int, tuple[int, int, int]] = {}  # for each file: position, end, and step, in bytes
+class _Reader:
+    """Its thread runs while there are jobs, and gives them a step each in turn."""
 
-    def is_busy_after(self, numbers: list[int]) -> bool:
-        """Takes note of the samples that are about to be read."""
-        if time.monotonic() > self._end:
-            self._begin_period()
-        if self._reads < self._busy_reads:
-            self._reads += len(numbers)
-            self._first, self._last = min(self._first, *numbers), max(self._last, *numbers)
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._lock = threading.Lock()
+        self._jobs: collections.deque[weakref.ref[Job]] = collections.deque()
+        self._thread: threading.Thread | None = None
+        self._is_exiting = False
+
+    def start(self, job: Job) -> Job:
+        with self._lock, contextlib.suppress(RuntimeError):  # The process may be unable to start a thread.
+            if self._thread is None:
+                thread = threading.Thread(target=self._run, name="trainfs-read-ahead", daemon=True)
+                thread.start()
+                self._thread = thread
+            self._jobs.append(weakref.ref(job))
+        return job
+
+    def wait(self, seconds: float) -> None:
+        if thread := self._thread:
+            thread.join(seconds)
+
+    def stop(self) -> None:
+        """It waits for the step in flight, because the interpreter is about to free its buffers."""
+        self._is_exiting = True
+        self.wait(2)
+
+    def _run(self) -> None:
+        excesses: collections.deque[float] = collections.deque(maxlen=_JUDGED_STEPS)
+        while True:
+            with self._lock:
+                if not self._jobs or self._is_exiting:
+                    self._thread = None
+                    return
+                job = self._jobs.popleft()
+            begun = time.monotonic()
+            try:
+                size = next(job() or iter(()))
+            except Exception:  # The job has ended or failed. The read of a sample reports its own error.
+                continue
+            self._jobs.append(job)
+            if size:
+                excesses.append(time.monotonic() - begun - _QUICK_SECONDS - size / _QUICK_BYTES_PER_SECOND)
+                end = time.monotonic() + min(_PAUSE_FACTOR * min(excesses), _PAUSE_SECONDS_MAX)
+                while time.monotonic() < end and _due.find(b"\1", 0) >= 0 and not self._is_exiting:
+                    time.sleep(_POLL_SECONDS)
+
+
+background = _Reader()
+os.register_at_fork(after_in_child=background.reset)
+atexit.register(background.stop)
+
+
+def steps_of(storage: Storage, extents: Iterable[tuple[Any, int, int]]) -> Job:
+    for file, begin, end in extents:
+        for offset in range(begin, end, _STEP_BYTES):
+            storage.read_ahead(file, offset, length := min(_STEP_BYTES, end - offset))
+            yield length
+
+
+class ShardUse:
+    """Guesses the span of a shard that a process works on, if no sampler announces it. It needs no lock for a hint."""
+
+    def __init__(self, samples: int) -> None:
+        self._busy_reads = max(_BUSY_SAMPLES_MIN, samples * _BUSY_FRACTION)
+        self._end, self._reads, self.first, self.last = 0.0, 0, 0, 0
+        self.job: Job | None = None
+
+    def becomes_busy(self, numbers: list[int]) -> bool:
+        """Takes note of the samples that are about to be read. It is true once in a period."""
+        if (now := time.monotonic()) > self._end:
+            self._end, self._reads, self.first, self.last = now + _PERIOD_SECONDS, 0, numbers[0], numbers[0]
+        if self._reads >= self._busy_reads:
+            return False
+        self._reads += len(numbers)
+        self.first, self.last = min(self.first, *numbers), max(self.last, *numbers)
         return self._reads >= self._busy_reads
-
-    def advance(self, storage: Storage, files: dict[int, Any], samples: int) -> None:
-        regions = self._regions
-        for number, file in list(files.items()):
-            if number not in regions:
-                size = storage.status(file).st_size
-                begin, end = size * self._first // self._total, size * (self._last + 1) // self._total
-                regions[number] = begin, end, max(_STEP_BYTES, _STEP_SAMPLES * size // self._total)
-            position, end, step = regions[number]
-            if position < end:
-                length = min(samples * step, end - position)
-                regions[number] = position + length, end, step
-                storage.read_ahead(file, position, length)

@@ -1,56 +1,51 @@
-"""The sampler of trainfs.torch: it finds the ranks, and keeps the position in the epoch's schedule."""
+"""The sampler of trainfs.torch: it keeps the position in the epoch's schedule."""
 
 from __future__ import annotations
 
 import dataclasses
 import functools
 import operator
-import os
-import socket
+import warnings
+import weakref
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import numpy
-import torch.distributed
 import torch.utils.data
 
-from ._frameworks import accelerate_caller, is_called_by_lightning, lightning_batches, lightning_epoch
-from ._mixing import identity_of, is_keyed, own_shards, sources_of
+from . import _frameworks as frameworks
+from ._epochs import Epochs
+from ._layout import WINDOW_BYTES, Homes, block_order, shard_order
+from ._mix_schedule import MixOrder, MixSchedule, resume_mix
+from ._mixing import identity_of, is_keyed
 from ._ordering import Order
-from ._schedule import Schedule, resume
+from ._ranks import SeedCheck, gather_places, group_ranks, launcher_ranks
+from ._schedule import Schedule, parse, resume
+from ._windows import Windows
+
+_WINDOW_SHARDS = 16
+_SHARING_PROCESSES_MAX = 16  # With more, each needs too little of a window that Accelerate divides to read it ahead.
 
 
-def _group_ranks() -> tuple[int, int] | None:
-    if torch.distributed.is_available() and torch.distributed.is_initialized():
-        return torch.distributed.get_rank(), torch.distributed.get_world_size()
-    return None
-
-
-def _launcher_ranks() -> tuple[int, int]:
-    """What torchrun has announced for a process group that does not exist yet."""
-    rank, world_size = os.environ.get("RANK", ""), os.environ.get("WORLD_SIZE", "")
-    if rank.isdecimal() and world_size.isdecimal() and int(rank) < int(world_size):
-        return int(rank), int(world_size)
-    return 0, 1
-
-
-def _gather_places(shard_nodes: Callable[[], list[list[str]]]) -> tuple[list[list[str]], list[str]]:
-    """Only rank 0 looks the shards up, because ranks that each did could get different answers."""
-    nodes = [""] * torch.distributed.get_world_size()
-    torch.distributed.all_gather_object(nodes, socket.gethostname())
-    homes = [shard_nodes() if torch.distributed.get_rank() == 0 else []]
-    torch.distributed.broadcast_object_list(homes, src=0)
-    return homes[0], nodes
+def _check_window(window: int | None, keyed: bool | None, window_bytes: float | None) -> None:
+    if window is not None and not 1 <= window <= 32:
+        raise ValueError(f"window must be from 1 to 32 shards, not {window}; give a size as window_bytes")
+    if window_bytes is not None and (window is not None or keyed is not None):
+        raise ValueError("window and keyed select an order of whole shards, so leave them out with window_bytes")
+    if window_bytes is not None and (isinstance(window_bytes, str) or not window_bytes >= 1024):
+        raise ValueError(f"window_bytes must be a number from 1024 on, such as 2**30 or math.inf, not {window_bytes!r}")
 
 
 class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
-    """Gives each rank the same number of samples, in an order that depends only on the seed and the epoch.
+    """Gives each rank the same number of samples, and shuffles them within windows of small blocks from all files.
 
     Without `rank` and `world_size`, they come from torch.distributed. If the process group exists, all ranks must
-    create the sampler together. A rank gets whole shards, those of its own node first, and shuffles within `window`
-    shards at a time. `nodes` names the node of each rank if there is no process group yet. With `sticky`, a rank keeps
-    its samples in every epoch, which suits a cache on its node. `drop_last` evens the ranks by dropping samples, not
-    repeating them. `keyed` selects the shuffle that needs no array of samples; the default depends on the dataset.
+    create the sampler together. A window has `window_bytes`: 1 GiB by default, and math.inf for a full shuffle.
+    With `locality`, a rank gets the shards of its own node first, so the order depends on where they lie. `nodes` names
+    the node of each rank if there is no process group yet. With `sticky`, a rank keeps its samples in every epoch,
+    which suits a cache on its node. `drop_last` evens the ranks by dropping samples, not repeating them.
+
+    `window` or `keyed` select the orders of release 0.3.0, which shuffle within `window` (16) whole shards at a time.
     """
 
     # The base class only tells frameworks that the samples are already divided, so its constructor is not called.
@@ -64,47 +59,67 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         shuffle: bool = True,
         seed: int = 0,
         drop_last: bool = False,
-        window: int = 16,
+        window: int | None = None,
         sticky: bool = False,
         keyed: bool | None = None,
+        window_bytes: float | None = None,
+        locality: bool = True,
     ) -> None:
         self._is_automatic = rank is None and world_size is None
-        self._group = _group_ranks() if self._is_automatic else None
+        self._group = group_ranks() if self._is_automatic else None
         if self._is_automatic:
-            rank, world_size = self._group or _launcher_ranks()
+            rank, world_size = self._group or launcher_ranks()
         if rank is None or world_size is None or not 0 <= rank < world_size:
             raise ValueError(f"give both rank and world_size, with 0 <= rank < world_size; got {rank} and {world_size}")
         if nodes is not None and (isinstance(nodes, str) or len(nodes) != world_size):
             raise ValueError(f"nodes must name the node of each of the {world_size} ranks")
-        if not 1 <= window <= 32:
-            raise ValueError(f"window must be from 1 to 32 shards, not {window}")
-        keyed = is_keyed(dataset) if keyed is None else keyed
-        parts = sources_of(dataset) if keyed else [shards] if (shards := own_shards(dataset)) else []
-        sizes = [size for part in parts for size in part.sizes] if parts else None
-
-        def shard_nodes() -> list[list[str]]:
-            return [each for part in parts for each in part.nodes()]
-
-        homes = None
-        if parts and self._group and world_size > 1:
-            homes, found = _gather_places(shard_nodes)
-            nodes = nodes or found
-        elif parts and nodes is not None:
-            homes = shard_nodes()
-        sources = [len(part.sizes) for part in parts] if keyed else None
-        layout = (sizes, homes, None if nodes is None else list(nodes), sources)
-        self._given = Order(len(dataset), world_size, operator.index(seed), shuffle, drop_last, window, sticky, *layout)
-        self._own, self._rank = self._given, rank  # for the present ranks
-        self._schedule = Schedule(self._own, 0)  # of this epoch; a checkpoint may have other ranks and places
-        self._reports_whole_epoch, self._epoch_before_load = False, 0
+        _check_window(window, keyed, window_bytes)
         self.dataset, self.shuffle, self.seed, self.drop_last = dataset, shuffle, seed, drop_last
-        self.start = 0  # the samples that the next pass skips
-        self.returned: int | None = None  # the position of trainfs's DataLoader; None before the epoch's first pass
+        names = list(nodes) if nodes is not None and locality else None
+        settings = (operator.index(seed), bool(shuffle), bool(drop_last), int(window or _WINDOW_SHARDS), bool(sticky))
+        self._settings = Order(len(dataset), operator.index(world_size), *settings, rank_nodes=names)
+        self._seeds = SeedCheck(len(dataset), self._settings.seed if shuffle else 0)
+        self._seeds.run(world_size)
+
+        def find_places(shard_nodes: Callable[[], list[list[str]]]) -> tuple[Homes, Sequence[str] | None]:
+            if locality and self._group and self._group[1] > 1:
+                homes, found = gather_places(shard_nodes)
+                self._seeds.run(len(found))
+                return homes, names or found
+            return (shard_nodes(), names) if names else (None, None)
+
+        self._has_default_order = shuffle and window is None and keyed is None
+        if self._has_default_order:
+            self._given = block_order(dataset, self._settings, window_bytes or WINDOW_BYTES, find_places)
+        else:
+            keyed = is_keyed(dataset) if keyed is None else keyed
+            self._given = shard_order(dataset, self._settings, keyed, find_places)
+        self._created = self._given  # A loaded state can replace `_given`.
+        self._own, self._rank = self._given, rank  # for the present ranks
+        self._epochs, self._epoch_before_load = Epochs(), 0
         self.is_prepared = False  # whether the last pass came from a loader that Accelerate has rebuilt
+        self._use(MixSchedule.begin(self._own, 0) if isinstance(self._own, MixOrder) else Schedule(self._own, 0))
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_passes": []}
+
+    def _use(self, schedule: Schedule, start: int = 0) -> None:
+        self._schedule = schedule  # of this epoch; a checkpoint may have other ranks and places
+        self.start = start  # the samples that the next pass skips
+        self._is_finished = start >= schedule.end  # A look that gets the last batch does not finish the epoch.
+        self.returned: int | None = None  # the position of trainfs's DataLoader; None before the epoch's first pass
+        self._passes: list[weakref.ref[Pass]] = []  # from which that loader has returned some batches, but not all
+        self._windows = Windows(self.dataset, schedule)
+
+    def _resume(self, state: dict[str, Any], given: Order, world_size: int) -> tuple[Order, Schedule, int]:
+        own = given if world_size == given.world_size else given.without_places(world_size)
+        if isinstance(own, MixOrder):
+            return own, *resume_mix(state, own)
+        return own, *resume(state, own, lambda: self._identity)
 
     def _bind(self) -> Schedule:
         """Follows a process group that began after the sampler, and leaves the division to Accelerate if it divides."""
-        prepared = accelerate_caller()
+        prepared = frameworks.accelerate_caller()
         is_divided = prepared is not None and prepared.processes > 1
         if not self._is_automatic:
             if is_divided and self._own.world_size > 1:
@@ -113,14 +128,11 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
                     "without rank and world_size, or do not pass the loader to accelerator.prepare()"
                 )
             return self._schedule
-        self._group = _group_ranks() or self._group
-        self._rank, world_size = (0, 1) if is_divided else self._group or _launcher_ranks()
+        self._group = group_ranks() or self._group
+        self._rank, world_size = (0, 1) if is_divided else self._group or launcher_ranks()
         if world_size != self._own.world_size:
-            self._own = self._given
-            if world_size != self._given.world_size:
-                self._own = dataclasses.replace(self._given, world_size=world_size, shard_nodes=None, rank_nodes=None)
-            self._schedule, self.start = resume(self._schedule.state(self.start, None), self._own, lambda: None)
-            self.returned = None
+            self._own, schedule, start = self._resume(self._schedule.state(self.start, None), self._given, world_size)
+            self._use(schedule, start)
         return self._schedule
 
     @property
@@ -144,9 +156,10 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
 
     @property
     def position(self) -> int:
-        """The samples of this epoch that trainfs's DataLoader has returned on this rank."""
+        """The samples of this epoch that trainfs's DataLoader has returned on this rank, by its furthest iterator."""
         self._bind()
-        return self.start if self.returned is None else self.returned
+        live = [each.returned for reference in self._passes if (each := reference())]
+        return max(live, default=self.start if self.returned is None else self.returned)
 
     @property
     def epoch(self) -> int:
@@ -155,19 +168,34 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
     @epoch.setter
     def epoch(self, epoch: int) -> None:
         if epoch != self.epoch:
-            self._schedule, self.start, self.returned = Schedule(self._own, operator.index(epoch)), 0, None
+            self._epochs.note_forced()
+            self._move(operator.index(epoch))
+
+    def _move(self, epoch: int) -> None:
+        if epoch != self.epoch:
+            is_unread = not self._epochs.has_begun(self.epoch) and self.start == self._schedule.first
+            self._use(self._schedule.whole(self._own, epoch, is_unread))
 
     def set_epoch(self, epoch: int) -> None:
-        """The epoch of a loaded state keeps its position."""
-        self.epoch = epoch
+        """The epoch of a loaded state keeps its position, and an earlier epoch does not replace it."""
+        epoch = operator.index(epoch)
+        frameworks.restart_early_lightning_loaders(epoch > self.epoch and self._epochs.has_begun(self.epoch))
+        present = self.epoch, self._is_finished
+        if not frameworks.is_called_by_counter():
+            self._move(self._epochs.chosen(epoch, *present))
+        elif (saved := frameworks.saved_accelerate_epoch(self, self._epochs.is_chosen)) is not None:
+            self._move(max(saved, self.epoch) if self._epochs.is_chosen else saved)
+            self._epochs.note_load(self.epoch, is_caller_restored=False)
+        else:
+            self._move(self._epochs.counted(epoch, *present))
 
     @functools.cached_property
     def _identity(self) -> str | None:
         return identity_of(self.dataset)
 
     def __len__(self) -> int:
-        end = self._bind().end
-        return self._own.per_rank if self._reports_whole_epoch or not self.start else end - self.start
+        """That of a whole epoch, also after a resume."""
+        return self.num_samples
 
     def __iter__(self) -> Iterator[int]:
         return Pass(self)
@@ -185,36 +213,36 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
                 "torch.distributed.init_process_group() before the first batch, or pass "
                 "sampler=Sampler(dataset, rank=..., world_size=...)"
             )
-        return Schedule(self._own, self.epoch) if schedule.resizes and not self.start else schedule
+        return schedule.whole(self._own, self.epoch) if schedule.resizes and not self.start else schedule
 
     def state_dict(self, consumed: int = 0) -> dict[str, Any]:
         """`consumed` counts the samples of this rank in this epoch, including `start`. All ranks get the same state."""
         return self._bind().state(consumed, self._identity)
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
-        """In the middle of an epoch, the dataset and the settings must be as they were. The ranks may differ."""
+        """In mid-epoch, the dataset and the settings must be as they were. The ranks and a mix's weights may differ."""
         self._bind()
-        schedule, start = resume(state, self._own, lambda: self._identity)
-        if is_called_by_lightning():
-            self._check_lightning_finishes(schedule, start)
-            self._reports_whole_epoch = True
-        self._epoch_before_load = self.epoch
-        self._schedule, self.start, self.returned = schedule, start, None
+        given = self._order_for(state)
+        own, schedule, start = self._resume(state, given, self._own.world_size)
+        if is_lightning := frameworks.is_called_by_lightning():
+            frameworks.check_lightning_finishes(self, range(start, schedule.end), own.per_rank, own.world_size)
+        self._given, self._own, self._epoch_before_load = given, own, self.epoch
+        self._epochs.note_load(schedule.epoch, is_lightning)
+        self._use(schedule, start)
 
-    def _check_lightning_finishes(self, schedule: Schedule, start: int) -> None:
-        """Lightning takes the length once for all epochs, and subtracts the finished batches itself."""
-        if schedule.end > self._own.per_rank:
-            raise ValueError(
-                f"Lightning would end the resumed epoch early on {schedule.world_size} ranks, and skip samples; "
-                "resume with as many ranks as before or fewer, or from a checkpoint at the end of an epoch"
-            )
-        if start and (batches := lightning_batches(self)):
-            needed = batches.count_for(schedule.end - start)
-            if needed and batches.finished + needed > batches.count_for(self._own.per_rank):
-                raise ValueError(
-                    f"Lightning would end the resumed epoch early with batches of {batches.size}, and skip samples; "
-                    "resume with the same batch size or a smaller one, or from a checkpoint at the end of an epoch"
-                )
+    def _order_for(self, state: dict[str, Any]) -> Order:
+        """A job that began with an order of whole shards keeps it."""
+        (saved, _, details), created = parse(state), self._created
+        order = saved.order
+        is_of_shards = order.shuffle and order.blocks is None and "mix" not in details
+        if not self._has_default_order or not is_of_shards or order.samples != created.samples:
+            return created
+        settings = dataclasses.replace(self._settings, window=order.window)
+        places = created.shard_nodes, created.rank_nodes
+        given = shard_order(self.dataset, settings, is_keyed(self.dataset), lambda _: places)
+        if isinstance(created, MixOrder) and given.shard_sizes == order.shard_sizes:
+            return dataclasses.replace(given, shard_nodes=order.shard_nodes)
+        return given
 
 
 class Pass:
@@ -222,35 +250,56 @@ class Pass:
 
     def __init__(self, sampler: Sampler) -> None:
         self._sampler = sampler
-        prepared = accelerate_caller()
-        sampler.is_prepared = prepared is not None
-        sampler.set_epoch(max(sampler.epoch, prepared.epoch if prepared else 0, lightning_epoch()))
-        self._begin()
+        prepared = frameworks.accelerate_caller()
+        sampler.is_prepared, self._processes = prepared is not None, prepared.processes if prepared else 1
+        sampler._move(max(sampler.epoch, prepared.epoch if prepared else 0, frameworks.lightning_epoch()))
+        self._prepare()
 
-    def _begin(self) -> None:
+    def _prepare(self) -> None:
         sampler = self._sampler
         self._schedule = sampler._next_schedule()
         if self._schedule is not sampler._schedule:
-            sampler._schedule, sampler.returned = self._schedule, None
-        self.position, self.end = sampler.start, self._schedule.end
-        self._has_begun = False
-        is_overridden = getattr(sampler.remaining, "__func__", None) is not Sampler.remaining
-        self.samples = self._overridden() if is_overridden else self._schedule.samples(sampler._rank, sampler.start)
+            sampler._use(self._schedule)
+        self.position = self.returned = sampler.start
+        self.end, self._has_begun, self._reports = self._schedule.end, False, 0
+        if getattr(sampler.remaining, "__func__", None) is not Sampler.remaining:
+            self.samples = self._overridden()
+        elif self._processes > _SHARING_PROCESSES_MAX:
+            self.samples = self._schedule.samples(sampler._rank, sampler.start)
+        else:
+            self.samples = sampler._windows.samples(self._schedule, sampler._rank, sampler.start)
 
     def _overridden(self) -> Iterator[int]:
         """It calls the subclass only at the first sample, because PyTorch also creates passes that it never uses."""
         indices = self._sampler.remaining()
         self.end = self.position + len(indices)
+        del self  # A cycle would keep an abandoned pass alive.
         yield from map(int, indices)
+
+    @property
+    def is_current(self) -> bool:
+        """False once the sampler has moved on to another epoch or state."""
+        return self._sampler._schedule is self._schedule
+
+    def begin(self) -> None:
+        sampler = self._sampler
+        if not self.is_current:  # set_epoch may come between iter() and the first sample
+            self._prepare()
+        self._has_begun = True
+        sampler._seeds.run(max(self._schedule.world_size, self._processes))
+        if sampler._epochs.begin_pass(sampler.epoch) and sampler.shuffle and self.position < self.end:
+            warnings.warn(
+                f"the loader is about to repeat the order of epoch {sampler.epoch}; call set_epoch() with a new number "
+                "before each epoch, keep one iterator to read an epoch in parts, or pass shuffle=False for validation",
+                stacklevel=4,
+            )
 
     def __iter__(self) -> Pass:
         return self
 
     def __next__(self) -> int:
-        if not self._has_begun:  # set_epoch may come between iter() and the first sample
-            if self._sampler._schedule is not self._schedule:
-                self._begin()
-            self._has_begun = True
+        if not self._has_begun:
+            self.begin()
         try:
             index = next(self.samples)
         except StopIteration:
@@ -260,9 +309,22 @@ class Pass:
         return index
 
     def report(self, position: int) -> None:
-        """Records what the loader has returned, unless the sampler has moved on to another epoch."""
-        if self._sampler._schedule is self._schedule:
-            self._sampler.returned = position
+        """Records what the loader has returned. A pass with only one batch may be a look into the loader."""
+        sampler = self._sampler
+        self.returned, self._reports = position, self._reports + 1
+        if not self.is_current:
+            return
+        is_more = self._reports > 1
+        if is_more:
+            sampler._epochs.note_read(sampler.epoch, is_finished=False)
+            sampler._is_finished |= position >= self.end
+        sampler.returned = position if is_more else max(sampler.returned or 0, position)
+        others = [each for reference in sampler._passes if (each := reference()) and each is not self]
+        live = [each for each in others if each._reports > 1 or not is_more] + [self] * (position < self.end)
+        sampler._passes = [weakref.ref(each) for each in live]
+
+    def abandon(self) -> None:
+        self._sampler._passes = [each for each in self._sampler._passes if each() is not self]
 
     def finish(self) -> None:
         """Makes the next pass a whole epoch, unless the sampler has moved on.
@@ -270,8 +332,9 @@ class Pass:
         The schedule stays, because a loader with workers gets here while its last batches can still be checkpointed.
         """
         sampler = self._sampler
-        if sampler._schedule is self._schedule:
-            sampler.start, sampler.returned = 0, sampler._schedule.end
+        if self.is_current:
+            sampler.start, sampler.returned, sampler._is_finished = 0, sampler._schedule.end, True
+            sampler._epochs.note_read(sampler.epoch, is_finished=True)
 
     def state_dict(self) -> dict[str, Any]:
         return self._schedule.state(self.position, self._sampler._identity)
@@ -281,6 +344,6 @@ class Pass:
         sampler, epoch = self._sampler, self._sampler._epoch_before_load
         sampler.load_state_dict(state)
         # Lightning sets the next epoch only after the workers have taken their first batches.
-        is_over = is_called_by_lightning() and sampler.start == sampler._schedule.end
-        sampler.set_epoch(max(epoch, sampler.epoch + is_over, lightning_epoch()))
-        self._begin()
+        is_over = frameworks.is_lightning_in_mid_epoch() and sampler.start == sampler._schedule.end
+        sampler._move(max(epoch, sampler.epoch + is_over, frameworks.lightning_epoch()))
+        self._prepare()

@@ -36,7 +36,10 @@ class Storage(Protocol):
         """Returns the content as memory that processes share, or None."""
 
     def read_ahead(self, file: Any, offset: int, length: int) -> None:
-        """Starts to bring the range into the page cache, if there is one."""
+        """Brings the range into the page cache, if there is one, and waits for its end."""
+
+    def expect_random_reads(self, file: Any) -> None:
+        """Keeps the kernel from reading beyond the samples."""
 
     def scandir(self, path: str) -> Iterable[Any]: ...
 
@@ -67,6 +70,9 @@ class VolumeStorage:
         return None
 
     def read_ahead(self, file: Any, offset: int, length: int) -> None:
+        pass
+
+    def expect_random_reads(self, file: Any) -> None:
         pass
 
     def scandir(self, path: str) -> Iterable[Any]:
@@ -120,6 +126,11 @@ class MountStorage:
             for step in _ADVICE_STEPS:
                 for at in range(offset, offset + length, step):
                     os.posix_fadvise(file.fileno(), at, min(step, offset + length - at), os.POSIX_FADV_WILLNEED)
+            os.pread(file.fileno(), 1, offset + length - 1)
+
+    def expect_random_reads(self, file: Any) -> None:
+        with contextlib.suppress(OSError):
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
 
     @staticmethod
     def _pieces(file: io.FileIO, offset: int, length: int) -> Iterator[bytes]:

@@ -264,7 +264,7 @@ class Conventions(unittest.TestCase):
                     loader.load_state_dict(state)
                 seen += numbers(itertools.islice(loader, batches))
             state = json.loads(json.dumps(loader.state_dict()))
-        self.assertEqual(sorted(seen), sorted(mix.__getitems__(range(96))))
+        self.assertEqual((len(seen), len(set(seen)), sum(each < 1000 for each in seen)), (96, 96, 24))
         self.assertEqual(len(numbers(loader)), 32)  # a further pass is a whole epoch
 
 

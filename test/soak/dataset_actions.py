@@ -1,11 +1,13 @@
 """Datasets of the Python package. `python3 -m soak.dataset_actions` is their reader."""
 
+import gzip
 import json
 import os
 import random
 import sys
 
 import trainfs
+from trainfs._read_ahead import background
 from trainfs.datasets import JsonlDataset, ShardDataset
 
 from . import machine
@@ -37,7 +39,9 @@ class ReadDataset(FileAction):
         rows.write_text("".join(json.dumps(row(self.label, number)) + "\n" for number in range(ROWS)))
         execute("mkdir", "-p", top / "corpus")
         execute("dd", f"if={rows}", f"of={top}/corpus/rows.jsonl", "bs=1M", "conv=fsync")
-        self.tfs("pack", "--quiet", "--jsonl", "rows", "--shard-size", "1M", top / "corpus", top / "packed")
+        rows.write_bytes(gzip.compress(rows.read_bytes(), 1))
+        execute("dd", f"if={rows}", f"of={top}/rows.json.gz", "bs=1M", "conv=fsync")
+        self.tfs("pack", "--quiet", "--jsonl", "rows", "--shard-size", "1M", top / "*.json.gz", top / "packed")
         self.tfs("index", top / "corpus")
 
     def read(self, mount):
@@ -54,6 +58,9 @@ class ReadDataset(FileAction):
 def check(path, dataset, wanted):
     if len(dataset) != ROWS:
         sys.exit(f"{path} has {len(dataset)} samples, should have {ROWS}")
+    steps = dataset.read_ahead_steps(range(ROWS))
+    if dataset.expect_windows(dataset.total_bytes):  # as the sampler does
+        background.start(steps)
     for epoch in range(EPOCHS):
         order = random.Random(epoch).sample(range(ROWS), ROWS)
         for batch in (order[at : at + BATCH] for at in range(0, ROWS, BATCH)):

@@ -19,6 +19,7 @@ from unittest import mock
 
 import numpy
 
+from trainfs._read_ahead import background
 from trainfs.datasets import FileDataset, JsonlDataset, ShardDataset, ShardWriter, TarDataset, TokenDataset
 
 MNT, URL = Path(os.environ["MNT"]), f"trainfs://{os.environ['MDS']}/trainfs"
@@ -162,7 +163,10 @@ class Jsonl(Case):
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
         resource.setrlimit(resource.RLIMIT_NOFILE, (2 * before + 64, limits[1]))
         datasets = [JsonlDataset("many") for _ in range(5)]
-        self.assertEqual([everything(each) for each in datasets * 2], [list(range(40))] * 10)
+        with mock.patch("resource.setrlimit", side_effect=ValueError):  # as at the hard limit
+            self.assertEqual([everything(each) for each in datasets * 2], [list(range(40))] * 10)
+        everything(datasets[0])
+        self.assertEqual(resource.getrlimit(resource.RLIMIT_NOFILE)[0], min(limits[1], 16384))
         del datasets
         self.assertLessEqual(len(os.listdir("/proc/self/fd")), before)
 
@@ -221,6 +225,7 @@ class Tars(Case):
                 dataset = kind(path, types=types)
                 with mock.patch("trainfs._storage.MountStorage.read_ahead") as advised:
                     self.assertEqual(everything(dataset), everything(dataset))
+                    background.wait(60)
                 self.assertEqual(advised.call_count, types == "jpg" or path == "split", (path, types))
 
     def test_bad_files(self):
@@ -393,6 +398,7 @@ class Tokens(Case):
                 advised.assert_not_called()
                 for _ in range(2):
                     dataset.fetch(range(256, 512))
+                background.wait(60)
             self.assertEqual([call.args[1:] for call in advised.call_args_list], [(256 << 10, 256 << 10)] * wanted)
 
     def test_wrong_guesses_and_changes_are_refused(self):

@@ -7,7 +7,12 @@
 # shellcheck source=test/lib/harness/python_packages.sh
 . "$ROOT/test/lib/harness/python_packages.sh"
 unshare --net true || skip "no network namespace can be made here"
-need_python_packages
+if [ "${debian_python:-no}" = yes ]; then # It has only Debian's PyTorch, but needs no download.
+  python=/usr/bin/python3
+  "$python" -c 'import importlib.util as each; assert each.find_spec("torch")' || skip "there is no python3-torch"
+else
+  need_python_packages
+fi
 
 offline_python() {
   PYTHONPATH=$PYTHONPATH:$ROOT/test/clients HF_HOME=$WORK/huggingface HF_HUB_OFFLINE=1 HF_HUB_DISABLE_TELEMETRY=1 \
