@@ -15,9 +15,10 @@ import torch.utils.data
 
 from ._batches import Batches, Delivery, Reading
 from ._dataset import unchanged
+from ._epochs import Use
 from ._prefetch import Tasks
 from ._ranks import group_ranks
-from ._read_ahead import reads_are_due
+from ._read_ahead import forget_due_reads, reads_are_due
 from ._sampler import Pass, Sampler
 
 _BATCHING = ("dataset", "batch_size", "shuffle", "sampler", "batch_sampler", "drop_last", "collate_fn")
@@ -162,11 +163,10 @@ class LoaderIterator:
             if earlier := failed.iterator():  # Its traceback would keep its workers alive.
                 earlier._deliveries = None
             failed.current.abandon()
-            sampler.start = failed.position
-            self._current = Pass(sampler)
+            self._current = Pass(sampler, failed.position)
         else:
             current = Pass(sampler)
-            current.begin()
+            current.begin(Use.LOOKS)
             self._current = current
         self._position = self._current.position
         if progress.skipped_epoch != sampler.epoch:
@@ -191,6 +191,7 @@ class LoaderIterator:
             inner = torch.utils.data.DataLoader(reader, None, sampler=Tasks(), collate_fn=unchanged, **options)
         if loader.persistent_workers:
             progress.persistent, progress.persistent_user = inner, weakref.ref(self)
+        forget_due_reads()
         inner.sampler.begin(batches, loader.num_workers, loader.prefetch)
         deliveries: Iterator[Delivery] = iter(inner)
         return deliveries

@@ -5,13 +5,24 @@ from __future__ import annotations
 import dataclasses
 import itertools
 import math
+import warnings
 from collections.abc import Callable, Sequence
 from typing import Any, Optional
 
 from ._dataset import SHARD_BYTES
 from ._keyed import key_of
 from ._mix_schedule import MixOrder
-from ._mixing import Shards, identity_of, is_keyed, is_whole_mix, joined, leaves_of, own_shards, sources_of
+from ._mixing import (
+    Shards,
+    identity_of,
+    is_composite,
+    is_keyed,
+    is_whole_mix,
+    joined,
+    leaves_of,
+    own_shards,
+    sources_of,
+)
 from ._ordering import FULL_SHUFFLE, Blocks, Order
 
 WINDOW_BYTES = 1 << 30
@@ -35,6 +46,19 @@ def shard_order(dataset: Any, settings: Order, keyed: bool, find_places: FindPla
     (sizes, shard_nodes), sources = joined(parts), [len(part.sizes) for part in parts] if keyed else None
     homes, nodes = find_places(shard_nodes)
     return dataclasses.replace(settings, shard_sizes=sizes, shard_nodes=homes, rank_nodes=nodes, sources=sources)
+
+
+def suits(dataset: Any) -> bool:
+    """Whether block_order() is safe. A subclass of a mix could misread the indices beyond its length."""
+    is_subclass = is_whole_mix(dataset) and not is_composite(dataset)
+    if not is_subclass or not any(0 < count < len(each) for count, each in zip(dataset.counts, dataset.datasets)):
+        return True
+    warnings.warn(
+        f"{type(dataset).__name__} reads samples in its own way, so each epoch has the same choice of them; if it uses "
+        "an index only through locate() or super(), pass Sampler(window_bytes=2**30) to read each dataset through",
+        stacklevel=3,
+    )
+    return False
 
 
 def block_order(dataset: Any, settings: Order, window_bytes: float, find_places: FindPlaces) -> Order:

@@ -9,6 +9,7 @@ import warnings
 from collections.abc import Callable
 
 import torch.distributed
+import torch.utils.data
 
 _samplers: collections.Counter[tuple[int, int]] = collections.Counter()
 
@@ -39,11 +40,14 @@ def gather_places(shard_nodes: Callable[[], list[list[str]]]) -> tuple[list[list
 class SeedCheck:
     """Compares the seeds of the ranks in the process group's store, so that no rank waits for another."""
 
-    def __init__(self, samples: int, seed: int) -> None:
-        self._samples, self._seed, self._key, self._has_warned = samples, str(seed), "", False
+    def __init__(self, samples: int, seed: str) -> None:
+        self._samples, self._seed, self._key, self._has_warned = samples, seed, "", False
+        self._pid = os.getpid()
 
     def run(self, world_size: int) -> None:
         if world_size == 1 or self._has_warned or not group_ranks():
+            return
+        if self._pid != os.getpid() or torch.utils.data.get_worker_info():  # It shares the store's socket.
             return
         if not self._key:  # The ranks create their samplers in the same order.
             _samplers[self._samples, world_size] += 1

@@ -43,6 +43,11 @@ def reads_are_due() -> Iterator[None]:
         _due[slot] = 0
 
 
+def forget_due_reads() -> None:
+    """Workers that have exited during a read have left their bytes set."""
+    _due[:] = bytes(len(_due))
+
+
 class _Reader:
     """Its thread runs while there are jobs, and gives them a step each in turn."""
 

@@ -14,10 +14,10 @@ import numpy
 import torch.utils.data
 
 from . import _frameworks as frameworks
-from ._epochs import Epochs
-from ._layout import WINDOW_BYTES, Homes, block_order, shard_order
+from ._epochs import Epochs, Use
+from ._layout import WINDOW_BYTES, Homes, block_order, shard_order, suits
 from ._mix_schedule import MixOrder, MixSchedule, resume_mix
-from ._mixing import identity_of, is_keyed
+from ._mixing import identity_of, is_keyed, is_whole_mix
 from ._ordering import Order
 from ._ranks import SeedCheck, gather_places, group_ranks, launcher_ranks
 from ._schedule import Schedule, parse, resume
@@ -78,7 +78,8 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         names = list(nodes) if nodes is not None and locality else None
         settings = (operator.index(seed), bool(shuffle), bool(drop_last), int(window or _WINDOW_SHARDS), bool(sticky))
         self._settings = Order(len(dataset), operator.index(world_size), *settings, rank_nodes=names)
-        self._seeds = SeedCheck(len(dataset), self._settings.seed if shuffle else 0)
+        seeds = f"{seed}, and {dataset.seed} for the mix" if is_whole_mix(dataset) else str(seed)
+        self._seeds = SeedCheck(len(dataset), seeds if shuffle else "none")
         self._seeds.run(world_size)
 
         def find_places(shard_nodes: Callable[[], list[list[str]]]) -> tuple[Homes, Sequence[str] | None]:
@@ -88,7 +89,7 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
                 return homes, names or found
             return (shard_nodes(), names) if names else (None, None)
 
-        self._has_default_order = shuffle and window is None and keyed is None
+        self._has_default_order = shuffle and window is None and keyed is None and (window_bytes or suits(dataset))
         if self._has_default_order:
             self._given = block_order(dataset, self._settings, window_bytes or WINDOW_BYTES, find_places)
         else:
@@ -106,10 +107,14 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
     def _use(self, schedule: Schedule, start: int = 0) -> None:
         self._schedule = schedule  # of this epoch; a checkpoint may have other ranks and places
         self.start = start  # the samples that the next pass skips
-        self._is_finished = start >= schedule.end  # A look that gets the last batch does not finish the epoch.
+        self._finished: Schedule | None = None  # the resized epoch, while the pass after it may be a look
         self.returned: int | None = None  # the position of trainfs's DataLoader; None before the epoch's first pass
         self._passes: list[weakref.ref[Pass]] = []  # from which that loader has returned some batches, but not all
-        self._windows = Windows(self.dataset, schedule)
+        self._windows = Windows(self.dataset, [] if self._is_overridden else schedule.window_samples())
+
+    @property
+    def _is_overridden(self) -> bool:
+        return getattr(self.remaining, "__func__", None) is not Sampler.remaining
 
     def _resume(self, state: dict[str, Any], given: Order, world_size: int) -> tuple[Order, Schedule, int]:
         own = given if world_size == given.world_size else given.without_places(world_size)
@@ -158,8 +163,27 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
     def position(self) -> int:
         """The samples of this epoch that trainfs's DataLoader has returned on this rank, by its furthest iterator."""
         self._bind()
-        live = [each.returned for reference in self._passes if (each := reference())]
-        return max(live, default=self.start if self.returned is None else self.returned)
+        returned = self.start if self.returned is None else self.returned
+        return max((each.returned for each in self._live_passes() if not each.is_look), default=returned)
+
+    def _live_passes(self) -> list[Pass]:
+        return [each for reference in self._passes if (each := reference())]
+
+    def _forget_returned(self) -> None:
+        self.returned, self._passes = None, []
+
+    def _returned_state(self) -> dict[str, Any]:
+        """Returns the state at `position`, with a warning if that may not be what the loop has trained on."""
+        position, end = self.position, self._schedule.end
+        if self._finished:
+            return self._finished.state(self._finished.end, self._identity)
+        if self._epochs.use == Use.LOOKS and self.start < position < end and not self._live_passes():
+            advice = "counts the only batch of a dropped iterator; after a mere look, call loader.set_epoch() again"
+            warnings.warn(f"the loader's state {advice}", stacklevel=3)
+        elif position < end == self.returned:
+            advice = "is that of an iterator in mid-epoch, although another has finished; close() one that is not used"
+            warnings.warn(f"the loader's state {advice}", stacklevel=3)
+        return self.state_dict(position)
 
     @property
     def epoch(self) -> int:
@@ -173,21 +197,21 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
 
     def _move(self, epoch: int) -> None:
         if epoch != self.epoch:
-            is_unread = not self._epochs.has_begun(self.epoch) and self.start == self._schedule.first
-            self._use(self._schedule.whole(self._own, epoch, is_unread))
+            is_unread = self._epochs.use == Use.LOOKS and self.start == self._schedule.first and not self._finished
+            self._use((self._finished or self._schedule).whole(self._own, epoch, is_unread))
+            self._epochs.note_move(epoch)
 
     def set_epoch(self, epoch: int) -> None:
         """The epoch of a loaded state keeps its position, and an earlier epoch does not replace it."""
-        epoch = operator.index(epoch)
-        frameworks.restart_early_lightning_loaders(epoch > self.epoch and self._epochs.has_begun(self.epoch))
-        present = self.epoch, self._is_finished
+        epoch, epochs = operator.index(epoch), self._epochs
+        frameworks.restart_early_lightning_loaders(epoch > self.epoch and epochs.passes > 0)
         if not frameworks.is_called_by_counter():
-            self._move(self._epochs.chosen(epoch, *present))
-        elif (saved := frameworks.saved_accelerate_epoch(self, self._epochs.is_chosen)) is not None:
-            self._move(max(saved, self.epoch) if self._epochs.is_chosen else saved)
-            self._epochs.note_load(self.epoch, is_caller_restored=False)
-        else:
-            self._move(self._epochs.counted(epoch, *present))
+            self._move(epochs.chosen(epoch))
+            return
+        if (saved := frameworks.saved_accelerate_epoch(self, epochs.is_chosen)) is not None:
+            self._move(max(saved, self.epoch) if epochs.is_chosen else saved)
+            epochs.note_load(self.epoch, is_at_end=False, is_caller_restored=False)
+        self._move(epochs.counted(epoch))
 
     @functools.cached_property
     def _identity(self) -> str | None:
@@ -227,7 +251,7 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         if is_lightning := frameworks.is_called_by_lightning():
             frameworks.check_lightning_finishes(self, range(start, schedule.end), own.per_rank, own.world_size)
         self._given, self._own, self._epoch_before_load = given, own, self.epoch
-        self._epochs.note_load(schedule.epoch, is_lightning)
+        self._epochs.note_load(schedule.epoch, start >= schedule.end, is_lightning)
         self._use(schedule, start)
 
     def _order_for(self, state: dict[str, Any]) -> Order:
@@ -248,30 +272,32 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
 class Pass:
     """One pass over a sampler. It has the state that torchdata's StatefulDataLoader saves."""
 
-    def __init__(self, sampler: Sampler) -> None:
+    def __init__(self, sampler: Sampler, start: int | None = None) -> None:
         self._sampler = sampler
         prepared = frameworks.accelerate_caller()
         sampler.is_prepared, self._processes = prepared is not None, prepared.processes if prepared else 1
         sampler._move(max(sampler.epoch, prepared.epoch if prepared else 0, frameworks.lightning_epoch()))
-        self._prepare()
+        self._prepare(start)
 
-    def _prepare(self) -> None:
+    def _prepare(self, start: int | None = None) -> None:
         sampler = self._sampler
-        self._schedule = sampler._next_schedule()
-        if self._schedule is not sampler._schedule:
+        earlier = sampler._bind()
+        self._schedule = sampler._next_schedule() if start is None else earlier
+        if self._schedule is not earlier:
             sampler._use(self._schedule)
-        self.position = self.returned = sampler.start
+            sampler._finished = earlier
+        self.position = self.returned = sampler.start if start is None else start
         self.end, self._has_begun, self._reports = self._schedule.end, False, 0
-        if getattr(sampler.remaining, "__func__", None) is not Sampler.remaining:
+        if sampler._is_overridden:
             self.samples = self._overridden()
         elif self._processes > _SHARING_PROCESSES_MAX:
-            self.samples = self._schedule.samples(sampler._rank, sampler.start)
+            self.samples = self._schedule.samples(sampler._rank, self.position)
         else:
-            self.samples = sampler._windows.samples(self._schedule, sampler._rank, sampler.start)
+            self.samples = sampler._windows.samples(self._schedule, sampler._rank, self.position)
 
     def _overridden(self) -> Iterator[int]:
         """It calls the subclass only at the first sample, because PyTorch also creates passes that it never uses."""
-        indices = self._sampler.remaining()
+        indices = self._sampler.remaining()[self.position - self._sampler.start :]
         self.end = self.position + len(indices)
         del self  # A cycle would keep an abandoned pass alive.
         yield from map(int, indices)
@@ -281,13 +307,17 @@ class Pass:
         """False once the sampler has moved on to another epoch or state."""
         return self._sampler._schedule is self._schedule
 
-    def begin(self) -> None:
+    @property
+    def is_look(self) -> bool:
+        return self._reports <= 1
+
+    def begin(self, use: Use) -> None:
         sampler = self._sampler
         if not self.is_current:  # set_epoch may come between iter() and the first sample
             self._prepare()
         self._has_begun = True
         sampler._seeds.run(max(self._schedule.world_size, self._processes))
-        if sampler._epochs.begin_pass(sampler.epoch) and sampler.shuffle and self.position < self.end:
+        if sampler._epochs.begin_pass(use) and sampler.shuffle and self.position < self.end:
             warnings.warn(
                 f"the loader is about to repeat the order of epoch {sampler.epoch}; call set_epoch() with a new number "
                 "before each epoch, keep one iterator to read an epoch in parts, or pass shuffle=False for validation",
@@ -299,7 +329,7 @@ class Pass:
 
     def __next__(self) -> int:
         if not self._has_begun:
-            self.begin()
+            self.begin(Use.UNKNOWN)
         try:
             index = next(self.samples)
         except StopIteration:
@@ -309,19 +339,18 @@ class Pass:
         return index
 
     def report(self, position: int) -> None:
-        """Records what the loader has returned. A pass with only one batch may be a look into the loader."""
+        """Records what the loader has returned."""
         sampler = self._sampler
         self.returned, self._reports = position, self._reports + 1
         if not self.is_current:
             return
-        is_more = self._reports > 1
-        if is_more:
-            sampler._epochs.note_read(sampler.epoch, is_finished=False)
-            sampler._is_finished |= position >= self.end
-        sampler.returned = position if is_more else max(sampler.returned or 0, position)
-        others = [each for reference in sampler._passes if (each := reference()) and each is not self]
-        live = [each for each in others if each._reports > 1 or not is_more] + [self] * (position < self.end)
-        sampler._passes = [weakref.ref(each) for each in live]
+        if self.is_look:
+            sampler.returned = max(sampler.returned or 0, position)
+        else:
+            sampler.returned, sampler._finished = position, None
+            sampler._epochs.note_use(Use.PART if position < self.end else Use.ALL)
+        others = [each for each in sampler._live_passes() if each is not self]
+        sampler._passes = [weakref.ref(each) for each in others + [self] * (position < self.end)]
 
     def abandon(self) -> None:
         self._sampler._passes = [each for each in self._sampler._passes if each() is not self]
@@ -333,8 +362,8 @@ class Pass:
         """
         sampler = self._sampler
         if self.is_current:
-            sampler.start, sampler.returned, sampler._is_finished = 0, sampler._schedule.end, True
-            sampler._epochs.note_read(sampler.epoch, is_finished=True)
+            sampler.start, sampler.returned, sampler._finished = 0, sampler._schedule.end, None
+            sampler._epochs.note_use(Use.ALL)
 
     def state_dict(self) -> dict[str, Any]:
         return self._schedule.state(self.position, self._sampler._identity)
@@ -343,6 +372,8 @@ class Pass:
         """StatefulDataLoader loads when its first pass begins, so a later epoch that was set before then counts."""
         sampler, epoch = self._sampler, self._sampler._epoch_before_load
         sampler.load_state_dict(state)
+        if sampler._epochs.is_chosen:
+            sampler._epochs.chosen(epoch)
         # Lightning sets the next epoch only after the workers have taken their first batches.
         is_over = frameworks.is_lightning_in_mid_epoch() and sampler.start == sampler._schedule.end
         sampler._move(max(epoch, sampler.epoch + is_over, frameworks.lightning_epoch()))

@@ -26,10 +26,9 @@ def _merged(spans: Iterable[Span]) -> list[Span]:
 class Windows:
     """Create it before the workers start, because it tells the datasets what to expect."""
 
-    def __init__(self, dataset: Any, schedule: Schedule) -> None:
+    def __init__(self, dataset: Any, windows: list[int]) -> None:
         self._readers: dict[int, list[tuple[int, Any]]] = {}  # by source: datasets, each with its first sample
         self._look_samples = _LOOK_SAMPLES_MAX
-        windows = schedule.window_samples()
         for number, source in enumerate(datasets_of(dataset)):
             size = 0.0
             if windows:

@@ -98,7 +98,7 @@ class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
                 sampler.set_epoch(epoch)
         self._progress.is_in_mid_epoch = False
         if self._has_own_order and self._progress.failed is None:
-            self.epoch_sampler.returned = None
+            self.epoch_sampler._forget_returned()
 
     @property
     def skipped(self) -> list[str]:
@@ -122,7 +122,7 @@ class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
                 "accelerator.prepare() has replaced this loader, so it does not know the position; resume with "
                 "accelerator.skip_first_batches(), or do not pass the loader to prepare()"
             )
-        state = sampler.state_dict(sampler.position)
+        state = sampler._returned_state()
         if self._progress.is_in_mid_epoch and not getattr(self, "in_order", True):
             return {**state, "version": STATE_VERSION, "consumed": _UNORDERED}
         return state

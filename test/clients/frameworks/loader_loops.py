@@ -8,6 +8,7 @@ import os
 import random
 import tempfile
 import unittest
+import unittest.mock
 import warnings
 from pathlib import Path
 
@@ -162,8 +163,8 @@ class Fabric(Job):
         wrapped = fabric.setup_dataloaders(loader)
         if self.count:
             fabric.load(self.path, {"loader": loader})
-            if self.rng.random() < 0.5:
-                next(iter(wrapped))
+        if self.rng.random() < 0.5:
+            next(iter(wrapped))
         self.loop(steps, wrapped, loader.set_epoch, lambda: fabric.save(self.path, {"loader": loader}))
 
 
@@ -218,6 +219,18 @@ class LightningWithTorchdata(Lightning):
     loader = Torchdata.loader
 
 
+class InWorker(torch.utils.data.IterableDataset):
+    def __iter__(self):
+        return iter(Sampler(range(SAMPLES)))
+
+
+def resumed(dataset, epoch, consumed, world_size=1):
+    sampler, loader = Sampler(dataset, rank=0, world_size=world_size), DataLoader(dataset, 10)
+    sampler.set_epoch(epoch)
+    loader.load_state_dict(sampler.state_dict(consumed))
+    return loader
+
+
 def seed_rank(rank, count, _):
     torch.distributed.init_process_group("gloo", f"file://{os.getcwd()}/seeds", rank=rank, world_size=count)
     for seed, is_wrong in (1, False), (2, False), (rank, True):
@@ -225,6 +238,8 @@ def seed_rank(rank, count, _):
             warnings.simplefilter("always")
             list(DataLoader(Numbers(), 10, seed=seed))
         assert any("different seeds" in str(each.message) for each in caught) == is_wrong
+    with unittest.mock.patch("torch.distributed.distributed_c10d._get_default_store", side_effect=AssertionError):
+        assert len(list(torch.utils.data.DataLoader(InWorker(), num_workers=1))) == SAMPLES // count
     torch.distributed.barrier()
 
 
@@ -263,6 +278,49 @@ class Loops(unittest.TestCase):
             self.assertWarnsRegex(UserWarning, "repeat the order of epoch 1; call set_epoch", numbers, loader, 1)
         validation = DataLoader(Numbers(), 10, shuffle=False)
         self.assertEqual(numbers(validation), numbers(validation))
+
+    def test_a_look_by_one_rank_changes_no_later_state(self):
+        mix = MixedDataset([Numbers(0, 800), Numbers(800, 40)], [2, 1], samples=SAMPLES)
+        for finishes in False, True:
+            looking, other = loaders = [resumed(mix, 3, 10, world_size=2) for _ in range(2)]
+            for loader in loaders * finishes:
+                list(loader)
+            next(iter(looking))
+            if finishes:
+                self.assertEqual(looking.state_dict(), other.state_dict())
+            else:
+                self.assertWarnsRegex(UserWarning, "after a mere look", looking.state_dict)
+            for loader in loaders:
+                loader.set_epoch(4)
+            self.assertEqual(looking.state_dict(), other.state_dict())
+
+    def test_loops_that_count_from_0_after_a_resume(self):
+        skipping, cutting = resumed(Numbers(), 3, 30), resumed(Numbers(), 1, 30)
+        next(iter(skipping))
+        for epoch in range(4):
+            skipping.set_epoch(epoch)
+            cutting.set_epoch(epoch)
+            self.assertEqual((len(numbers(cutting, 3)), cutting.sampler.epoch), (30, epoch + 1))
+        self.assertEqual((len(numbers(skipping)), skipping.sampler.epoch), (90, 3))
+
+    def test_an_earlier_iterator_or_error_leaves_no_trace(self):
+        loader = DataLoader(dataset := Numbers(), 10, shuffle=False)
+        numbers(warm_up := iter(loader), 3)
+        loader.set_epoch(0)
+        self.assertEqual([loader.state_dict()["consumed"] for _ in loader], list(range(10, SAMPLES + 1, 10)))
+        warm_up.close()
+        dataset.bad = {25}
+        self.assertRaises(OSError, list, loader)
+        self.assertEqual([numbers(loader, 2)[0] for _ in range(2)], [30, 0])
+
+    def test_a_subclass_of_a_mix_gets_only_indices_below_its_length(self):
+        class Indices(MixedDataset):
+            def __getitem__(self, index):
+                return index
+
+        with self.assertWarnsRegex(UserWarning, "Indices reads samples in its own way"):
+            loader = DataLoader(Indices([Numbers(), Numbers()], [1, 1], samples=40), 10)
+        self.assertEqual(sorted(numbers(loader)), list(range(40)))
 
     def test_ranks_with_different_seeds_get_a_warning(self):
         ranks.run(seed_rank, 2, None)
