@@ -11,8 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ._binary_index import decode_name
-from ._dataset import list_files
-from ._sources import Paths, absolute, expand_all, open_paths, summary
+from ._sources import Paths, absolute, expand_all, list_files, look_up, open_paths, summary
 from ._storage import open_storage
 from .volume import Volume
 
@@ -55,7 +54,7 @@ class CorpusIndex:
         self._kind = kind
         self._has_manifest = False
         self._manifests: dict[str, _Manifest | None] = {}
-        self._unreadable: Exception | None = None  # it matters only if no other manifest has the file
+        self._unreadable: dict[str, Exception] = {}  # by directory; another manifest may have the files
 
     def sources(self) -> list[Source]:
         found: dict[str, Source] = {}
@@ -73,7 +72,7 @@ class CorpusIndex:
             except FileNotFoundError:
                 pass
             except (PermissionError, ValueError) as error:
-                self._unreadable = self._unreadable or error
+                self._unreadable[directory] = error
         return self._manifests[directory]
 
     def _read(self, directory: str) -> _Manifest:
@@ -105,25 +104,30 @@ class CorpusIndex:
             prefix = f"{name}/{prefix}"
 
     def _of_directory(self, path: str) -> list[Source]:
-        differences = []
+        """An index further up must not hide the files that a nearer one takes for their suffix."""
+        differences, files = [], set(list_files(self.storage, path, ("",), warns=False))
+        present: set[str] = set()
+        self._manifest(own := self._output or os.path.join(path, _OF_DIRECTORY))
+        if own in self._unreadable:
+            raise self._unreadable[own]
         for manifest, prefix in self._covering(path):
-            names = [name[len(prefix) :] for name in manifest.rows if name.startswith(prefix)]
-            if not (names := [name for name in names if name.lower().endswith(manifest.suffixes)]):
+            if not (names := [name[len(prefix) :] for name in manifest.rows if name.startswith(prefix)]):
                 continue
-            indexed, present = set(names), set(list_files(self.storage, path, manifest.suffixes))
-            if indexed == present:
+            indexed = set(names)
+            present |= {name for name in files if name.lower().endswith(manifest.suffixes)}
+            if present <= indexed <= files:
                 return [manifest.source(prefix + name, os.path.join(path, name)) for name in names]
-            differences.append((len(indexed ^ present), indexed - present, present - indexed))
+            differences.append((indexed - files, present - indexed))
         if differences:
-            _, missing, added = min(differences, key=lambda each: each[0])
+            missing, added = min(differences, key=lambda each: sum(map(len, each)))
             how = "has been removed" if missing else "has been added to the corpus"
             raise changed(os.path.join(path, min(missing or added)), how, self.command)
-        return self._of_parts(path)
+        return self._of_parts(path, files)
 
-    def _of_parts(self, directory: str) -> list[Source]:
+    def _of_parts(self, directory: str, files: set[str]) -> list[Source]:
         """For a directory whose files or folders were indexed one by one, perhaps with other suffixes."""
         sources, skipped = [], []
-        for name in sorted(list_files(self.storage, directory, ("",)), key=os.fsencode):
+        for name in sorted(files, key=os.fsencode):
             try:
                 sources.append(self._of_file(os.path.join(directory, name)))
             except (FileNotFoundError, ValueError):
@@ -133,6 +137,11 @@ class CorpusIndex:
                     skipped.append(name)
         if not sources:
             raise self._not_indexed(directory)
+        for place in sorted({source.index_directory for source in sources}):
+            if not self._output and (manifest := self._manifest(place)):
+                for path in (os.path.join(os.path.dirname(place), name) for name in manifest.rows):
+                    if os.path.relpath(path, directory or ".") not in files and not look_up(self.storage, path):
+                        raise changed(path, "has been removed", self.command)
         if skipped:
             warnings.warn(f"{directory}: {summary(skipped)} has no index, and is left out", stacklevel=2)
         return sources
@@ -147,12 +156,14 @@ class CorpusIndex:
             raise self._not_indexed(path)
         if len({(each.size, each.mtime, each.fingerprint) for each in found}) == 1:
             return found[0]
+        if self._output:
+            found.reverse()  # for a/0.tar, that name is more likely right than 0.tar
         status = self.storage.status(path)  # some of the indexes are stale, or have another file of this name
         return min(found, key=lambda each: (each.size != status.st_size, each.mtime != status.st_mtime_ns))
 
     def _not_indexed(self, path: str) -> Exception:
         if self._unreadable:
-            return self._unreadable
+            return next(iter(self._unreadable.values()))
         if self._has_manifest:
             return ValueError(f"{path}: the index has no such {self._kind} file; run `{self.command}`")
         return FileNotFoundError(errno.ENOENT, f"there is no index; run `{self.command}` on a mount", path)

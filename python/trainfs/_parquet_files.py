@@ -9,8 +9,7 @@ import urllib.parse
 import warnings
 from typing import Any, TypeVar
 
-from ._dataset import list_files
-from ._sources import Paths, distinct, expand_all, fixed_directory, look_up, open_paths
+from ._sources import Paths, distinct, expand_all, fixed_directory, list_files, look_up, open_paths
 from ._storage import Storage
 from .volume import Volume
 
@@ -41,16 +40,24 @@ def choose_files(
     if config is not None and len(directories) < len(found):
         raise ValueError(f"config= needs the directory of a dataset, not {min(found.keys() - directories)}")
     files: list[str] = []
-    splits = set()  # of the files that are named or matched
+    classes: dict[str, tuple[str, str]] = {}  # of the files that are named or matched
     for name, literal in found.items():
         if name in directories:
             files += _choose_in_directory(storage, _snapshot(storage, name), split, config)
             continue
-        for path, is_directory in [literal] if literal else expand_all(storage, [name]):
-            for file in [os.path.join(path, each) for each in _list(storage, path)] if is_directory else [path]:
-                splits.add(own := _classify(os.path.relpath(file, root))[1] or _plain_split(root))
-                if split is None or own in (split, _SPLIT_OF_WORD.get(split)):
-                    files.append(file)
+        for file in [name] if literal else _expand(storage, name):
+            own_config, own = _classify(os.path.relpath(file, root))
+            classes[file] = own_config, own or _plain_split(root)
+            files.append(file)
+    splits = {own for _, own in classes.values()}
+    if split is not None:
+        exact = {own_config for own_config, own in classes.values() if own == split}
+        unwanted = {
+            file
+            for file, (own_config, own) in classes.items()
+            if own != split and (own_config in exact or _usual_name(own) != _usual_name(split))
+        }
+        files = [file for file in files if file not in unwanted]
     if not files:
         raise ValueError(f"the chosen files in {root} have no split {split!r}; they have {sorted(splits)}")
     if split is None and len(splits) > 1:
@@ -59,15 +66,31 @@ def choose_files(
     return storage, files, _partitions(files, root)
 
 
+def _expand(storage: Storage, pattern: str) -> list[str]:
+    files = []
+    for path, is_directory in expand_all(storage, [pattern]):
+        files += [os.path.join(path, each) for each in _list(storage, path)] if is_directory else [path]
+    top = fixed_directory(storage, pattern) or "."
+    _refuse_stale_rows(storage, top, [os.path.relpath(file, top) for file in files])
+    return files
+
+
 def _list(storage: Storage, directory: str) -> list[str]:
     names = sorted(list_files(storage, directory, _SUFFIXES))
     if not names:
         raise ValueError(f"{directory} has no .parquet file; give files with other names by a pattern")
-    if any(look_up(storage, os.path.join(directory, log)) for log in ("_delta_log", ".hoodie")):
-        raise ValueError(f"{directory} is a Delta or Hudi table, which keeps deleted rows; export it as plain Parquet")
+    _refuse_stale_rows(storage, directory, names)
+    return names
+
+
+def _refuse_stale_rows(storage: Storage, directory: str, names: list[str]) -> None:
+    table = os.path.normpath(directory)
+    while "=" in os.path.basename(table):  # a partition
+        table = os.path.dirname(table) or "."
+    if any(look_up(storage, os.path.join(table, log)) for log in ("_delta_log", ".hoodie")):
+        raise ValueError(f"{table} is a Delta or Hudi table, which keeps deleted rows; export it as plain Parquet")
     if unfinished := [name for name in names if "_temporary" in name.split("/")]:
         raise ValueError(f"{directory} has {unfinished[0]} from an unfinished job; finish the job, or remove the file")
-    return names
 
 
 def _snapshot(storage: Storage, directory: str) -> str:
@@ -108,7 +131,15 @@ def _choose_in_directory(storage: Storage, directory: str, split: str | None, co
         stem, count, total = short[0]
         message = f"{directory} has only {count} of the {total} files of {stem}; download the rest, or use a pattern"
         warnings.warn(message, stacklevel=4)
+    series = collections.Counter(stem for stem, _ in numbered)
+    if mixed := [stem for (stem, total), count in numbered.items() if series[stem] > 1 or count > int(total) + 1]:
+        message = f"{directory} has several series of the files of {mixed[0]}; remove those of older downloads"
+        warnings.warn(message, stacklevel=4)
     return [os.path.join(directory, name) for name in names]
+
+
+def _usual_name(split: str) -> str:
+    return _SPLIT_OF_WORD.get(split, split)
 
 
 def _split_in(name: str) -> str | None:
@@ -125,11 +156,14 @@ def _classify(name: str) -> tuple[str, str | None]:
     *folders, base = name.split("/")
     numbered, split = _NUMBERED.match(base), _split_in(base)
     levels = [level for level, folder in enumerate(folders) if _split_in(folder)]
+    exact = [level for level in levels if folders[level].removeprefix("split=") in _SPLIT_OF_WORD]
+    if exact and (numbered[1] if numbered else base.partition(".")[0]) not in _SPLIT_OF_WORD:
+        levels, split = exact, None  # train/unit_test.parquet is training data
     if levels and not split:
         folders, split = folders[: levels[-1]], _split_in(folders[levels[-1]])
-    elif numbered and numbered[1].isidentifier() and (split or folders == ["data"]):  # such as test_sft
-        split = _SPLIT_OF_WORD.get(numbered[1], numbered[1])
-    config = "/".join(each for each in folders if "=" not in each and _SPLIT_OF_WORD.get(each, each) != split)
+    elif numbered and numbered[1].isidentifier() and (split or folders == ["data"]):
+        split = numbered[1]  # such as test_sft, or dev beside validation
+    config = "/".join(each for each in folders if "=" not in each and _usual_name(each) != _usual_name(split or ""))
     return config if split and config not in ("", "data") else "default", split
 
 
@@ -139,9 +173,9 @@ def _choose_by_name(directory: str, names: list[str], split: str | None, config:
     configs: dict[str, dict[str, list[str]]] = {}
     for name, (own_config, own_split) in zip(names, classes):
         configs.setdefault(own_config, {}).setdefault(own_split or plain, []).append(name)
-    return _pick(
-        directory, "split", _SPLIT_OF_WORD.get(split or "", split), _pick(directory, "config", config, configs)
-    )
+    splits = _pick(directory, "config", config, configs)
+    similar = [own for own in splits if _usual_name(own) == _usual_name(split or "")]
+    return _pick(directory, "split", similar[0] if len(similar) == 1 else split, splits)
 
 
 def _matching(directory: str, names: list[str], patterns: list[str]) -> list[str]:
@@ -190,7 +224,9 @@ def _splits_of(config: dict[str, Any]) -> dict[Any, list[str]]:
     """The split is None if the card leaves it to the names of the files."""
     files = config.get("data_files") or {None: "**"}
     if isinstance(files, list) and isinstance(files[0], dict):
-        files = {each["split"]: each["path"] for each in files}
+        listed, files = files, collections.defaultdict(list)
+        for each in listed:
+            files[each["split"]] += [each["path"]] if isinstance(each["path"], str) else each["path"]
     elif not isinstance(files, dict):
         files = {"train": files}
     base = config.get("data_dir", "")

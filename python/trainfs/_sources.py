@@ -7,10 +7,11 @@ import fnmatch
 import os
 import re
 import stat
+import warnings
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple, Union
 
-from ._dataset import list_files
+from ._native import raise_if_outage
 from ._storage import MountStorage, Storage, open_storage
 from ._urls import SCHEME, split_url
 from .volume import Volume
@@ -27,22 +28,30 @@ class Match(NamedTuple):
     is_directory: bool
 
 
-def find_files(paths: Paths, volume: Volume | None, suffixes: tuple[str, ...]) -> tuple[Storage, list[str]]:
-    """Returns each file once, in the order of the list. The files of one directory or wildcard are sorted.
+def list_files(storage: Storage, root: str, suffixes: tuple[str, ...], warns: bool = True) -> list[str]:
+    """As `tfs index` does, it leaves out hidden names, and links to directories with a warning."""
+    names, links, prefixes = [], [], [""]
+    while prefixes:
+        for entry in _entries(storage, os.path.join(root, prefix := prefixes.pop()), "*"):
+            is_wanted = entry.name.lower().endswith(suffixes)
+            if entry.is_dir(follow_symlinks=False):
+                prefixes.append(f"{prefix}{entry.name}/")
+            elif (is_wanted or warns) and _leads_to_directory(entry):
+                links.append(prefix + entry.name)
+            elif is_wanted:
+                names.append(prefix + entry.name)
+    if links and warns:
+        message = f"{root}: {summary(sorted(links))} is a link to a directory, and is left out; name it in a list"
+        warnings.warn(message, stacklevel=2)
+    return names
 
-    A directory gives the files below it that have one of the lower-case `suffixes`, and must have one. A file that
-    is named or matched is taken whatever its suffix is.
-    """
-    storage, names = open_paths(paths, volume)
-    files = []
-    for path, is_directory in expand_all(storage, names):
-        if not is_directory:
-            files.append(path)
-        elif below := sorted(list_files(storage, path, suffixes)):
-            files += [os.path.join(path, name) for name in below]
-        else:
-            raise ValueError(f"{path} has no {' or '.join(suffixes)} file; give other files by a pattern")
-    return storage, distinct(files)
+
+def _leads_to_directory(entry: Any) -> bool:
+    try:
+        return bool(entry.is_dir(follow_symlinks=True))
+    except OSError as error:
+        raise_if_outage(error)
+        return False
 
 
 def open_paths(paths: Paths, volume: Volume | None) -> tuple[Storage, list[str]]:

@@ -16,8 +16,8 @@ import warnings
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from ._dataset import OpenShard, ShardedDataset, digest, list_files, split_evenly
-from ._sources import Paths, alternatives, distinct, matches, open_paths, summary
+from ._dataset import OpenShard, ShardedDataset, digest, split_evenly
+from ._sources import Paths, alternatives, distinct, list_files, matches, open_paths, summary
 from ._storage import MountStorage
 from .volume import Volume
 
@@ -34,7 +34,8 @@ _LLM_C_FORMATS = {20240520: (1, "<u2"), 20240801: (7, "<u4")}  # the version and
 # The tokenizer, the bytes of a token, which older versions omit, and the number of tokens.
 _DATATROVE_METADATA = re.compile(rb"[^\n]*?(?:\|([24]))?\r?\n([0-9]{1,19})(?:\s|$)")
 _DATATROVE_METADATA_BYTES_MAX = 16 << 10
-_DATATROVE_COMPANIONS = (".ds.index", ".ds.metadata", ".ds.loss")
+_DATATROVE_COMPANIONS = (".ds.metadata", ".ds.loss")
+_SUFFIXES = (".bin", ".npy", ".ds")
 _PROBED_FILES_MAX, _PROBES, _PROBE_BYTES = 64, 4, 4096  # for the identity
 _RECHECK_SECONDS = 5  # through the library, where each check is a request
 
@@ -119,23 +120,32 @@ class TokenDataset(ShardedDataset):
             if not self._exists(name) and self._exists(name + ".bin"):
                 yield name + ".bin"
                 continue
-            for path, is_directory in matches(self._storage, name):
-                if is_directory:
-                    yield from self._list(path)
-                elif path.endswith(".idx"):
-                    yield path.removesuffix(".idx") + ".bin"
-                elif not path.endswith(_DATATROVE_COMPANIONS) and (path == name or not _MEGATRON_CACHE.search(path)):
-                    yield path
+            files = list(self._match(name))
+            others = [file for file in files if _suffix(file) not in _SUFFIXES]
+            if others and others != files:  # with a dtype, any file would pass for raw tokens
+                raise ValueError(f"{name} matches token files, but also {summary(others)}; end it with their suffix")
+            yield from files
+
+    def _match(self, name: str) -> Iterator[str]:
+        for path, is_directory in matches(self._storage, name):
+            if is_directory:
+                yield from self._list(path)
+            elif path.endswith(".idx"):
+                yield path.removesuffix(".idx") + ".bin"
+            elif path.endswith(".ds.index"):
+                yield path.removesuffix(".index")
+            elif not path.endswith(_DATATROVE_COMPANIONS) and (path == name or not _MEGATRON_CACHE.search(path)):
+                yield path
 
     def _list(self, path: str) -> list[str]:
         if self._exists(path + ".bin") and self._exists(path + ".idx"):  # Megatron makes a directory of the prefix
             return [path + ".bin"]
-        if not (names := sorted(list_files(self._storage, path, (".bin", ".npy", ".ds")))):
+        if not (names := sorted(list_files(self._storage, path, _SUFFIXES))):
             raise ValueError(f"{path} has no .bin, .npy or .ds file; give other files by a pattern")
         files = [os.path.join(path, name) for name in names if not _MEGATRON_CACHE.search(name)]
         others = [file for file in files if not file.lower().endswith(".ds")]
         if others and others != files:  # saved states of such a directory do not count its .ds files
-            warnings.warn(f"{path}: its .ds files are left out, since it has {others[0]}; give a pattern", stacklevel=5)
+            warnings.warn(f"{path}: its .ds files are left out, since it has {others[0]}; give a pattern", stacklevel=6)
         return others or files
 
     def _exists(self, path: str) -> bool:

@@ -27,6 +27,7 @@ configs:
 - config_name: no
   data_files:
   - {split: train, path: "x/a*"}
+  - {split: holdout, path: en/dev.parquet}
   - {split: holdout, path: ["**/[b].parquet"]}
 - {config_name: en, data_dir: en, default: true}
 - {config_name: absent, data_files: "y/*"}
@@ -181,6 +182,22 @@ class Directories(Case):
         self.refused("config= with one of 'de', 'en'", "4", split="train")
         self.assertWarnsRegex(UserWarning, "only 1 of the 2 files", self.names, "4", config="de")
 
+    def test_similar_names_stay_in_their_splits(self):
+        dev, validation, test = (f"a/{split}-00000-of-00001" for split in ("dev", "validation", "eval"))
+        train = ["b/train/0", "b/train/test_cases/0", "b/train/unit_test"]
+        for name in (dev, validation, test, *train, "b/test/0"):
+            self.write(name)
+        for split, names in {"dev": [dev], "validation": [validation], "test": [test], "train": train}.items():
+            for pattern in ("", "/**/*.parquet"):
+                self.assertEqual(self.names(names[0][0] + pattern, split=split), names)
+
+    def test_lost_and_repeated_files_are_named(self):
+        for name in ("00000-of-00001", "00000-of-00002", "00001-of-00002"):
+            self.write(f"a/train-{name}")
+        self.assertWarnsRegex(UserWarning, "several series", self.names, "a")
+        self.write("b/0").with_name("more").symlink_to("../a")
+        self.assertWarnsRegex(UserWarning, "more is a link to a directory", self.names, "b")
+
     def test_card_in_the_hub_cache(self):
         self.write("snapshots/old/x/a")
         for number, name in enumerate(["x/a", "x/b", "en/train", "en/dev"]):
@@ -192,7 +209,7 @@ class Directories(Case):
         (self.root / "refs").mkdir()
         (self.root / "refs/main").write_text("new")
         self.assertEqual(self.names(split="validation"), ["en/dev"])
-        self.assertEqual(self.names("snapshots/new", config="no", split="holdout"), ["x/b"])
+        self.assertEqual(self.names("snapshots/new", config="no", split="holdout"), ["en/dev", "x/b"])
         self.refused("2 splits", config="no")
         self.refused("no Parquet files for 'y/", config="absent")
 
@@ -203,9 +220,11 @@ class Directories(Case):
         self.assertEqual(everything(ParquetDataset(self.url, columns=["year", "lang"])), expected)
         self.assertEqual(list(ParquetDataset(self.root / "year=*")[0]), ["name", "year", "lang"])
         self.write("_temporary/0")
-        self.refused("unfinished job")
+        for below in ("", "**/*.parquet"):
+            self.refused("unfinished job", below)
         (self.root / "_delta_log").mkdir()
-        self.refused("Delta")
+        for below in ("", "year=2020", "year=*/*/*.parquet"):
+            self.refused("Delta", below)
 
 
 class Cache(Case):

@@ -302,6 +302,28 @@ class Patterns(Case):
         (self.top / "a/10.jsonl").write_text("7")
         self.tfs("index", self.top / "a/{10,b/08}.jsonl")
         self.check(["a"], [0, 1, 7, 3])
+        (self.top / "a/09.jsonl").unlink()
+        for root in self.top, self.url:
+            self.assertRaisesRegex(ValueError, "09.jsonl has been removed", JsonlDataset, f"{root}/a")
+
+    def test_a_directory_keeps_its_indexed_files_of_other_suffixes(self):
+        below = self.top / "a/b"
+        (below / "1.json").write_text("8")
+        self.tfs("index", "-o", "suffixes", below / "*")
+        self.check(["a/b"], [3, 8], index="suffixes")
+        self.tfs("index", self.top, says="1.json")
+        self.tfs("index", "--suffix", "json", below)
+        (below / "2.json").write_text("9")
+        self.assertRaisesRegex(ValueError, "json has been added", JsonlDataset, below)
+        (below / ".tfs-index/corpus.json").write_text("{")
+        self.assertRaisesRegex(ValueError, "not an index", JsonlDataset, below)
+
+    def test_files_of_one_name_size_and_time(self):
+        for number, name in enumerate(["a/08.jsonl", "a/b/08.jsonl"]):
+            (self.top / name).write_text(str(number))
+            os.utime(self.top / name, (1, 1))
+        self.tfs("index", "-o", "twins", self.top / "a")
+        self.check(["a/**/08.jsonl"], [0, 1], index="twins")
 
     def test_files_and_packed_directories(self):
         for number in "08", "09":
@@ -378,6 +400,16 @@ class Tokens(Case):
         for pattern in "m{0..1}", "m*":
             self.assertEqual(len(TokenDataset(self.top / pattern, 50)), 4)
         self.assertWarnsRegex(UserWarning, ".ds files are left out", TokenDataset, self.top, 50)
+
+    def test_no_file_is_taken_or_left_out_silently(self):
+        for name in "a.bin", "a.pkl", "b.ds.index":
+            self.tokens.tofile(self.top / name)
+        self.assertRaisesRegex(ValueError, "also .*a.pkl", TokenDataset, self.top / "a*", 4, dtype="uint16")
+        self.assertRaisesRegex(FileNotFoundError, "b.ds", TokenDataset, self.top / "*.[bd]*", 4, dtype="uint16")
+        (self.top / "more").symlink_to("..")
+        (self.top / "loop").symlink_to("loop")
+        for root in self.top, self.url:
+            self.assertWarnsRegex(UserWarning, "more is a link", TokenDataset, root, 4, dtype="uint16")
 
     def test_the_caches_of_megatron_are_not_tokens(self):
         self.write_megatron(self.top / "web")
