@@ -105,7 +105,8 @@ class Batches:
                 reason = f"{type(error).__name__}: {error}"[:_REASON_CHARACTERS_MAX]
                 skipped.append((index, f"{_name(self.dataset, index)}: {reason}"))
         if not samples and self._reading.keeps_steps:
-            for index in itertools.islice(itertools.chain(self._last_good, range(len(self.dataset))), _STAND_INS_MAX):
+            count = len(self.dataset)
+            for index in itertools.chain(self._last_good, range(0, count, count // _STAND_INS_MAX + 1)):
                 with contextlib.suppress(Exception):
                     samples.append(self.dataset[index])
                     skipped[-1] = skipped[-1][0], f"{skipped[-1][1]}; {_name(self.dataset, index)} stands in"

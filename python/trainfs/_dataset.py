@@ -11,12 +11,11 @@ import itertools
 import json
 import math
 import operator
-import os
 import resource
 import threading
 import weakref
 import zlib
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from ._binary_index import CODECS, MEMBER, RECORD, Index, read_record, read_records
@@ -27,7 +26,7 @@ SHARD_BYTES = 256 << 20  # larger files of a corpus count as several shards
 _OPEN_FILES_MAX = 8192  # of all datasets in a process, however high its limit is
 _OPEN_SHARDS_MAX = 2048  # of one dataset
 _COPIED_INDEXES_MAX = 128  # of one dataset; this bounds the memory for those that are not mapped
-_CALL_SHARE = 8  # one call of fetch() holds this fraction of the process's budget, even if those shards are evicted
+_CALL_SHARE = 8  # one call of fetch() holds at most this fraction of the budget, even if those shards are evicted
 _PAGE_BYTES = 4096
 
 _calls = threading.local()
@@ -39,7 +38,7 @@ def _file_budget() -> int:
     return min(resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2, _OPEN_FILES_MAX)
 
 
-def _raise_file_limit() -> None:
+def raise_file_limit() -> None:
     """The usual soft limit of 1,024 is too low for a window with blocks of as many shards."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft < (wanted := min(hard, 2 * _OPEN_FILES_MAX)):
@@ -51,7 +50,7 @@ def _charge_files(shards: dict[int, OpenShard], number: int, files: int) -> None
     """Closes the oldest shards of any dataset, until the process is within its budget."""
     _open_files.extend([(weakref.ref(shards), number)] * files)
     if len(_open_files) > _file_budget():
-        _raise_file_limit()
+        raise_file_limit()
     budget = _file_budget()
     with contextlib.suppress(IndexError):  # other threads have emptied it
         while len(_open_files) > budget:
@@ -92,17 +91,6 @@ class Dataset:
         if type(self).__getitem__ is Dataset.__getitem__:
             return self.__getitems__([index])[0]
         return self.transform(self.fetch([index])[0])
-
-
-def list_files(storage: Storage, root: str, suffixes: tuple[str, ...], prefix: str = "") -> Iterator[str]:
-    """As `tfs index` does, it leaves out hidden names and links to directories."""
-    for entry in storage.scandir(os.path.join(root, prefix)):
-        if entry.name.startswith("."):
-            continue
-        if entry.is_dir(follow_symlinks=False):
-            yield from list_files(storage, root, suffixes, f"{prefix}{entry.name}/")
-        elif entry.name.lower().endswith(suffixes) and not entry.is_dir(follow_symlinks=True):
-            yield prefix + entry.name
 
 
 def split_evenly(samples: int, size: int) -> list[range]:
@@ -187,7 +175,7 @@ class ShardedDataset(Dataset):
         places: list[tuple[OpenShard, int]] = []
         wanted: dict[int, tuple[OpenShard, int, list[int]]] = {}  # shard, shift of its indices, samples
         begin = end = 0  # of the shard of the previous sample
-        held, held_max = 0, max(_file_budget() // _CALL_SHARE, 1)  # files
+        held, held_max = 0, max(_file_budget() // max(_CALL_SHARE, 2 * threading.active_count()), 1)  # files
         for index in map(operator.index, indices):
             if not begin <= index < end:
                 if not -total <= index < total:

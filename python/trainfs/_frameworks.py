@@ -9,7 +9,6 @@ from __future__ import annotations
 import functools
 import inspect
 import sys
-import warnings
 import weakref
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -18,7 +17,7 @@ _FIT_LOOPS = ("lightning.pytorch.loops.fit_loop", "pytorch_lightning.loops.fit_l
 _LOADER_STARTS = ("setup_data", "on_advance_start")  # the methods of a fit loop that can load and start its loaders
 _ACCELERATE = "accelerate.data_loader"
 _COUNTERS = (_ACCELERATE, "lightning.fabric.wrappers", "lightning_fabric.wrappers")
-_EPOCH_KEY = "trainfs_epoch"
+_SAMPLER_KEY = "trainfs_sampler"
 
 
 class Prepared(NamedTuple):
@@ -26,6 +25,11 @@ class Prepared(NamedTuple):
 
     processes: int  # among which Accelerate divides the sampler's samples
     epoch: int  # `skip_first_batches` hides the sampler from `set_epoch`
+
+
+class Resume(NamedTuple):
+    state: dict[str, Any] | None  # of the sampler at the beginning of the epoch; release 0.3.0 saved none
+    is_finished: bool
 
 
 class Batching(NamedTuple):
@@ -53,6 +57,9 @@ def accelerate_caller() -> Prepared | None:
     callers = [vars(each) for each in _callers(_ACCELERATE)]
     if not callers:
         return None
+    for each in callers:  # This also visits what it appends: the wrappers between a loader and the sampler.
+        inner = each.get("base_dataloader", each.get("batch_sampler"))
+        callers += [vars(inner)] if hasattr(inner, "__dict__") else []
     # A wrapper that shards has `num_processes`. A loader that dispatches batches from rank 0 has it in `state`.
     processes = max(each.get("num_processes") or getattr(each.get("state"), "num_processes", 1) for each in callers)
     return Prepared(processes, max(each.get("iteration", 0) for each in callers))
@@ -63,33 +70,33 @@ def is_called_by_counter() -> bool:
     return any(True for _ in _callers(*_COUNTERS, methods=("__iter__",)))
 
 
-def _state_with_epoch(loader: weakref.ref[Any], sampler: Any) -> dict[str, Any]:
+def _state_with_sampler(loader: weakref.ref[Any], sampler: Any) -> dict[str, Any]:
     alive: Any = loader()
-    return {**type(alive).state_dict(alive), _EPOCH_KEY: sampler.epoch}
+    return {**type(alive).state_dict(alive), _SAMPLER_KEY: sampler.state_dict()}
 
 
-def saved_accelerate_epoch(sampler: Any, is_chosen: bool) -> int | None:
-    """Returns the epoch of the state that a stateful loader of Accelerate is about to load.
-
-    Such a loader hides the sampler from torchdata, which saves only a count of batches. So this adds the epoch.
-    """
-    for wrapper in _callers(_ACCELERATE, methods=("__iter__",)):
-        if not vars(wrapper).get("use_stateful_dataloader"):
-            continue
-        loader = wrapper.base_dataloader
-        if type(loader.batch_sampler).__module__.startswith("torchdata"):
-            return None  # It saves the sampler's own state.
-        loader.state_dict = functools.partial(_state_with_epoch, weakref.ref(loader), sampler)
-        state = getattr(loader, "next_iter_state", None) or {}
-        if _EPOCH_KEY in state:
-            if is_finished := bool(state.get("_iterator_finished")):
+def accelerate_resume() -> Resume | None:
+    """Describes the state that a stateful loader of Accelerate is about to load."""
+    for loader in _stateful_loaders():
+        if state := getattr(loader, "next_iter_state", None):
+            resume = Resume(state.get(_SAMPLER_KEY), bool(state.get("_iterator_finished")))
+            if resume.is_finished and resume.state:  # Its batches need not be skipped.
                 loader.next_iter_state = None
-            return int(state[_EPOCH_KEY]) + is_finished
-        if state and not is_chosen:
-            warnings.warn(
-                "this checkpoint lacks the epoch; unless it is 0, call set_epoch() on the loader", stacklevel=3
-            )
+            return resume
     return None
+
+
+def add_to_accelerate_states(sampler: Any) -> None:
+    for loader in _stateful_loaders():
+        loader.state_dict = functools.partial(_state_with_sampler, weakref.ref(loader), sampler)
+
+
+def _stateful_loaders() -> Iterator[Any]:
+    """Yields those that hide the sampler from torchdata, which then saves only a count of batches."""
+    for wrapper in _callers(_ACCELERATE, methods=("__iter__",)):
+        loader = wrapper.base_dataloader if vars(wrapper).get("use_stateful_dataloader") else None
+        if loader is not None and not type(loader.batch_sampler).__module__.startswith("torchdata"):
+            yield loader
 
 
 def restart_early_lightning_loaders(is_in_wrong_epoch: bool) -> None:

@@ -36,6 +36,7 @@ class Progress:
 
     def __init__(self) -> None:
         self.is_in_mid_epoch = False
+        self.loads = 0  # of states
         self.failed: _Failed | None = None  # set if the last call of next() has raised an error
         self.skipped: dict[str, str] = {}  # by index
         self.skipped_epoch: int | None = None
@@ -81,7 +82,7 @@ class LoaderIterator:
         self._current: Pass | None = None
         self._position = 0  # in samples, or in batches without a sampler
         self._batches: int | None = None  # without a sampler: their number, if it is known
-        self._is_closed = False
+        self._is_closed, self._loads = False, progress.loads
 
     def __iter__(self) -> LoaderIterator:
         return self
@@ -112,6 +113,8 @@ class LoaderIterator:
     def _step(self) -> Any:
         """Returns a list with the next batch, or an empty one."""
         progress = self._progress
+        if self._loads != progress.loads:  # A loop that rolls back goes on from the loaded position.
+            self._loads, self._deliveries, self._current = progress.loads, None, None
         if progress.failed and progress.failed.current is self._current:
             progress.failed = None
         if self._deliveries is None:

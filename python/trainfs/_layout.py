@@ -28,6 +28,7 @@ from ._ordering import FULL_SHUFFLE, Blocks, Order
 WINDOW_BYTES = 1 << 30
 _BLOCKS = 1024  # in a window; batches of 256 then have at least 88% of the classes that a uniform shuffle gives them
 _SHARE_MIN = 1 / 8  # of the window and its blocks, for a dataset with a small weight in a mix
+_ROW_GROUPS_MIN = 32  # in a window, without a warning
 _SPLIT_ROW_GROUPS_BYTES_MAX = 64 << 20  # each rank can afford to decode all of such a dataset
 
 Homes = Optional[Sequence[Sequence[str]]]
@@ -102,5 +103,11 @@ def _blocks(dataset: Any, window_bytes: float, share: float = 1) -> Blocks:
     shards = min(getattr(leaf, "shards_at_once", None) or count // 2 for leaf in leaves)
     is_large = size > min(_SPLIT_ROW_GROUPS_BYTES_MAX, window_bytes * share)
     if is_large and any(getattr(leaf, "whole_shards", False) for leaf in leaves):
-        count = 0
+        count, groups = 0, sum(sum(map(bool, leaf.shard_sizes)) for leaf in leaves) * window_bytes * share / size
+        if size > window_bytes * share and groups < _ROW_GROUPS_MIN * share:
+            warnings.warn(
+                f"a window has only about {math.ceil(groups)} row groups, so sorted rows mix poorly; unless they are "
+                "shuffled already, raise Sampler(window_bytes=...), choose fewer columns, or write smaller row groups",
+                stacklevel=4,
+            )
     return Blocks(max(min(int(window_bytes * share), size) * len(dataset) // size, 1), count, shards)

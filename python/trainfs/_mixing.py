@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import numpy
 
 from ._keyed import key_of
+from ._subsets import sorted_rows
 
 READ_METHODS = ("__getitem__", "__getitems__")
 _REPEATED_SHARDS_MAX = 100_000  # of one source; a source that repeats more often is dealt without locality
@@ -70,6 +71,11 @@ def own_shards(dataset: Any) -> Shards | None:
     return Shards([int(size) for size in sizes], dataset.shard_nodes)
 
 
+def _with_shards(dataset: Any) -> Any:
+    is_of_row_groups = _is_torch(dataset, "Subset") and getattr(dataset.dataset, "whole_shards", False)
+    return sorted_rows(dataset) or dataset if is_of_row_groups and own_shards(dataset.dataset) else dataset
+
+
 def is_whole_mix(dataset: Any) -> bool:
     return isinstance(dataset, MixedDataset) and sum(dataset.counts) == len(dataset)
 
@@ -77,7 +83,7 @@ def is_whole_mix(dataset: Any) -> bool:
 def leaves_of(dataset: Any, first: int = 0) -> list[tuple[int, Any]]:
     """Returns the datasets of a concatenation, each with the index of its first sample."""
     if not _is_torch(dataset, "ConcatDataset"):
-        return [(first, dataset)]
+        return [(first, _with_shards(dataset))]
     parts = zip(dataset.datasets, [0, *dataset.cumulative_sizes])
     return [leaf for part, start in parts for leaf in leaves_of(part, first + start)]
 
@@ -88,7 +94,7 @@ def sources_of(dataset: Any) -> list[Shards]:
         return [_repeated(source, count) for source, count in zip(dataset.datasets, dataset.counts)]
     if _is_torch(dataset, "ConcatDataset"):
         return [joined([source for part in dataset.datasets for source in sources_of(part)])]
-    return [own_shards(dataset) or _one_shard(len(dataset))]
+    return [own_shards(_with_shards(dataset)) or _one_shard(len(dataset))]
 
 
 def _repeated(dataset: Any, count: int) -> Shards:

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
-from ._dataset import Dataset, digest, nodes_of, unchanged
+from ._dataset import Dataset, digest, nodes_of, raise_file_limit, unchanged
 from ._parquet_cache import Limits, SharedCache
 from ._parquet_files import choose_files
 from ._sources import Paths
@@ -32,6 +32,9 @@ _WINDOWS, _RESERVE = 2.5, 0.2
 _CACHE_BYTES_MIN = 64 << 20  # the prefetched batches can span many small windows
 _EXCESS, _EXCESS_BYTES = 2, 1 << 30  # the factor and the bytes by which the rows may exceed their estimated size
 _WASTE_MAX = 16  # rows that a process may decode for each that it returns, without a warning
+_CACHES_WITHIN_USUAL_LIMIT = 64  # each has three file descriptors
+
+_caches = itertools.count()
 
 
 class _Schema:
@@ -127,6 +130,8 @@ class ParquetDataset(Dataset):
                 yield from pool.map(read, self.files[at : at + _FOOTERS_AT_ONCE])
 
     def _create_cache(self) -> None:
+        if next(_caches) == _CACHES_WITHIN_USUAL_LIMIT:
+            raise_file_limit()
         self._cache = SharedCache(len(self.shard_sizes), self._limits(_DEFAULT_WINDOW_BYTES))
         self._owner_pid, self._window_bytes = os.getpid(), 0.0
         self._records: Records | None = None
@@ -278,6 +283,7 @@ class ParquetDataset(Dataset):
         self._has_warned = True
         warnings.warn(
             f"the dataset of {self.files[0]} is slow: it decodes whole row groups for a few rows each, because the "
-            "order spans more of them than its cache holds; use trainfs.torch.Sampler, or give it a smaller window",
+            "order spans more of them than its cache holds; use trainfs.torch.Sampler, or give it a smaller window, "
+            "and sort the indices of a Subset",
             stacklevel=2,
         )

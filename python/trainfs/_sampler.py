@@ -36,6 +36,10 @@ def _check_window(window: int | None, keyed: bool | None, window_bytes: float | 
         raise ValueError(f"window_bytes must be a number from 1024 on, such as 2**30 or math.inf, not {window_bytes!r}")
 
 
+def _schedule_of(order: Order, epoch: int) -> Schedule:
+    return MixSchedule.begin(order, epoch) if isinstance(order, MixOrder) else Schedule(order, epoch)
+
+
 class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
     """Gives each rank the same number of samples, and shuffles them within windows of small blocks from all files.
 
@@ -99,7 +103,8 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         self._own, self._rank = self._given, rank  # for the present ranks
         self._epochs, self._epoch_before_load = Epochs(), 0
         self.is_prepared = False  # whether the last pass came from a loader that Accelerate has rebuilt
-        self._use(MixSchedule.begin(self._own, 0) if isinstance(self._own, MixOrder) else Schedule(self._own, 0))
+        self._is_loaded = False
+        self._use(_schedule_of(self._own, 0))
 
     def __getstate__(self) -> dict[str, Any]:
         return {**self.__dict__, "_passes": []}
@@ -126,6 +131,8 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         """Follows a process group that began after the sampler, and leaves the division to Accelerate if it divides."""
         prepared = frameworks.accelerate_caller()
         is_divided = prepared is not None and prepared.processes > 1
+        if prepared is None and self.is_prepared and self._is_loaded:  # A resize would change the order of a mix.
+            return self._schedule
         if not self._is_automatic:
             if is_divided and self._own.world_size > 1:
                 raise ValueError(
@@ -137,7 +144,7 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         self._rank, world_size = (0, 1) if is_divided else self._group or launcher_ranks()
         if world_size != self._own.world_size:
             self._own, schedule, start = self._resume(self._schedule.state(self.start, None), self._given, world_size)
-            self._use(schedule, start)
+            self._use(schedule if self._is_loaded or start else _schedule_of(self._own, self.epoch), start)
         return self._schedule
 
     @property
@@ -208,10 +215,28 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         if not frameworks.is_called_by_counter():
             self._move(epochs.chosen(epoch))
             return
-        if (saved := frameworks.saved_accelerate_epoch(self, epochs.is_chosen)) is not None:
-            self._move(max(saved, self.epoch) if epochs.is_chosen else saved)
-            epochs.note_load(self.epoch, is_at_end=False, is_caller_restored=False)
+        frameworks.add_to_accelerate_states(self)
+        if resumed := frameworks.accelerate_resume():
+            self._load_for_accelerate(*resumed)
         self._move(epochs.counted(epoch))
+
+    def _load_for_accelerate(self, state: dict[str, Any] | None, is_finished: bool) -> None:
+        """Accelerate skips the finished batches itself, so the epoch must have the order that it had."""
+        chosen = self.epoch if self._epochs.is_chosen else None
+        if state is None:
+            if chosen is None:
+                warnings.warn("the checkpoint lacks the epoch; unless it is 0, call loader.set_epoch()", stacklevel=4)
+            order = shard_order(self.dataset, self._settings, is_keyed(self.dataset), lambda _: (None, None))
+            self.load_state_dict(Schedule(order, self.epoch).state(0, None))
+            return
+        self.load_state_dict({**state, "consumed": state["order"]["samples"] * is_finished})
+        if not is_finished and self.state_dict() != state:
+            raise ValueError(
+                "a loader from accelerator.prepare() cannot resume in mid-epoch with another dataset, other weights or "
+                "other settings; leave it out of prepare(), and call accelerator.register_for_checkpointing(loader)"
+            )
+        if chosen is not None:
+            self._move(self._epochs.chosen(chosen))
 
     @functools.cached_property
     def _identity(self) -> str | None:
@@ -250,7 +275,7 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         own, schedule, start = self._resume(state, given, self._own.world_size)
         if is_lightning := frameworks.is_called_by_lightning():
             frameworks.check_lightning_finishes(self, range(start, schedule.end), own.per_rank, own.world_size)
-        self._given, self._own, self._epoch_before_load = given, own, self.epoch
+        self._given, self._own, self._epoch_before_load, self._is_loaded = given, own, self.epoch, True
         self._epochs.note_load(schedule.epoch, start >= schedule.end, is_lightning)
         self._use(schedule, start)
 

@@ -158,7 +158,11 @@ def _step(storage: Storage, directory: str, part: str) -> Iterator[Match]:
                 yield from _step(storage, os.path.join(directory, entry.name), part)
     elif _WILDCARD.search(part):
         for entry in _entries(storage, directory, part.replace("[^", "[!")):
-            yield Match(os.path.join(directory, entry.name), entry.is_dir(follow_symlinks=True))
+            path, is_directory = os.path.join(directory, entry.name), entry.is_dir(follow_symlinks=True)
+            if is_directory or entry.is_file(follow_symlinks=True) or not look_up(storage, path):
+                yield Match(path, is_directory)  # The reader reports a broken link.
+            else:
+                warnings.warn(f"{path} is a special file, and is left out", stacklevel=2)
 
 
 def _entries(storage: Storage, directory: str, pattern: str) -> Iterator[Any]:

@@ -138,6 +138,7 @@ class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
                 )
         elif self._has_own_order:
             self.epoch_sampler.load_state_dict(state)
+            self._progress.loads += 1
         else:
             raise ValueError(f"this state needs trainfs's Sampler, not {type(self.epoch_sampler).__name__}")
         self._progress.is_in_mid_epoch = False

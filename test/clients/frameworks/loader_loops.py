@@ -231,7 +231,36 @@ def resumed(dataset, epoch, consumed, world_size=1):
     return loader
 
 
-def seed_rank(rank, count, _):
+def accelerate_rank(rank, count):
+    os.environ.update(RANK=str(rank), LOCAL_RANK=str(rank), WORLD_SIZE=str(count), LOCAL_WORLD_SIZE=str(count))
+    settings = accelerate.DataLoaderConfiguration(use_stateful_dataloader=True)
+    accelerator = accelerate.Accelerator(cpu=True, dataloader_config=settings)
+
+    def prepared(state, weight=2, **options):
+        mix = MixedDataset([Numbers(0, 800), Numbers(800, 400)], [weight, 1], samples=SAMPLES)
+        loader = accelerator.prepare(DataLoader(mix, 10, sampler=Sampler(mix, **options)))
+        loader.load_state_dict(state)
+        return loader
+
+    for options in {"window": 16}, {}:
+        first = prepared({}, **options)
+        numbers(first)
+        head, state = numbers(batches := iter(first), 2), dict(first.state_dict())
+        if options:  # as release 0.3.0 has saved it
+            del state["trainfs_sampler"]
+        second, fresh, rest = prepared(state), prepared({}, **options), numbers(batches)
+        second.set_epoch(1)
+        fresh.set_epoch(1)
+        for loader, wanted in (second, rest), (second, numbers(first)), (fresh, head + rest):
+            assert (found := numbers(loader)) == wanted, (options, found, wanted)
+    unittest.TestCase().assertRaisesRegex(ValueError, "other weights", numbers, prepared(state, weight=1))
+    ended = prepared(first.state_dict())
+    ended.set_epoch(2)
+    assert not numbers(ended)
+    torch.distributed.barrier()
+
+
+def seed_rank(rank, count):
     torch.distributed.init_process_group("gloo", f"file://{os.getcwd()}/seeds", rank=rank, world_size=count)
     for seed, is_wrong in (1, False), (2, False), (rank, True):
         with warnings.catch_warnings(record=True) as caught:
@@ -313,6 +342,26 @@ class Loops(unittest.TestCase):
         self.assertRaises(OSError, list, loader)
         self.assertEqual([numbers(loader, 2)[0] for _ in range(2)], [30, 0])
 
+    def test_a_running_loop_follows_a_loaded_state(self):
+        batches = iter(loader := DataLoader(Numbers(), 10))
+        head, state, _ = numbers(batches, 2), loader.state_dict(), numbers(batches, 3)
+        loader.load_state_dict(state)
+        self.assertEqual(sorted(head + numbers(batches)), list(range(SAMPLES)))
+
+    def test_a_sorted_subset_keeps_its_row_groups(self):
+        dataset = Numbers(count=4000)
+        dataset.whole_shards, dataset.total_bytes = True, 4 << 30
+        for indices in range(0, 4000, 2), list(range(1, 3000, 2)):
+            with self.assertWarnsRegex(UserWarning, "only about 1 row groups"):
+                loader = DataLoader(torch.utils.data.Subset(dataset, indices), 500)
+            self.assertEqual({len(set((batch // 1000).tolist())) for batch in loader}, {1})
+            self.assertEqual(sorted(numbers(loader)), list(indices))
+
+    if HAS_FRAMEWORKS:
+
+        def test_accelerate_resumes_a_mix_on_two_ranks(self):
+            ranks.run(accelerate_rank, 2)
+
     def test_a_subclass_of_a_mix_gets_only_indices_below_its_length(self):
         class Indices(MixedDataset):
             def __getitem__(self, index):
@@ -323,7 +372,7 @@ class Loops(unittest.TestCase):
         self.assertEqual(sorted(numbers(loader)), list(range(40)))
 
     def test_ranks_with_different_seeds_get_a_warning(self):
-        ranks.run(seed_rank, 2, None)
+        ranks.run(seed_rank, 2)
 
     def test_bad_samples_are_skipped_up_to_a_limit(self):
         dataset = Numbers(bad={3, 50, 51})

@@ -329,10 +329,12 @@ class Patterns(Case):
         for number in "08", "09":
             self.tfs("pack", "--jsonl", "rows", self.top / f"a/{number}.*", self.top / f"packed{number}")
         (self.top / "packed09/shard-000000-000000.bidx").unlink()
+        os.mkfifo(self.top / "a/1.fifo")
         for root in self.top, self.url:
             self.assertEqual([each["json"] for each in everything(ShardDataset(f"{root}/packed*"))], [b"0", b"1"])
             self.assertRaisesRegex(NotADirectoryError, "TarDataset", ShardDataset, f"{root}/packed08/*.tar")
-            self.assertEqual(FileDataset(f"{root}/*/1*").files, ["a/10.jsonl"])
+            with self.assertWarnsRegex(UserWarning, "1.fifo is a special file"):
+                self.assertEqual(FileDataset(f"{root}/*/1*").files, ["a/10.jsonl"])
             found = everything(FileDataset([f"{root}/a/b", f"{root}/a/**/08.*"]))
             self.assertEqual({each["__key__"]: int(each["data"]) for each in found}, {"08.jsonl": 0, "b/08.jsonl": 3})
 
