@@ -1,21 +1,20 @@
 # Cap'n Proto schemas: one static library of generated code.
 capnp = find_program('capnp', dirs: ['/opt/trainfs-deps/bin'])
+schema_folder = '../include/trainfs/protocol'
 schemas = []
-foreach path : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain', 'manager', 'tiers', 'keys', 'activity',
-                'bucket/buckets']
-  schema = path.split('/')[-1]
-  folder = '../include/trainfs/protocol' + (path == schema ? '' : '/' + path.split('/')[0])
+foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain', 'manager', 'tiers', 'keys', 'activity',
+                  'buckets']
   schemas += custom_target(schema + '.capnp',
-    input: folder / schema + '.capnp',
+    input: schema_folder / schema + '.capnp',
     output: [schema + '.capnp.c++', schema + '.capnp.h'],
     command: [capnp, 'compile', '--no-standard-import',
               '-I' + dependencies['capnp-rpc'].get_variable('includedir'),
               '-o' + dependencies['capnp-rpc'].get_variable('prefix') / 'bin/capnpc-c++:' + meson.current_build_dir(),
-              '--src-prefix=@CURRENT_SOURCE_DIR@' / folder, '@INPUT@'])
+              '--src-prefix=@CURRENT_SOURCE_DIR@' / schema_folder, '@INPUT@'])
 endforeach
 rpc_lib = static_library('rpc', schemas, 'protocol/config_wire.cc', 'base/exception_words.cc', 'protocol/lock_wire.cc', 'protocol/reclaim_wire.cc',
   'protocol/connect.cc', 'protocol/map_update.cc', 'protocol/identity_choice.cc',
-  'protocol/status/pages.cc', include_directories: includes,
+  'protocol/pages.cc', include_directories: includes,
   dependencies: dependencies['capnp-rpc'])
 rpc_headers = []
 foreach schema : schemas
@@ -90,16 +89,16 @@ subdir('mounting')
 subdir('striping')
 subdir('tiering')
 subdir('activity')
-subdir('backup')
+subdir('backup_formats')
 subdir('admin')
 
 # What tfs does to whole trees.
 engine_sources = [] # These process the data, or compute for each of millions of files.
 calling_engine_sources = [] # These only wait for the servers or for restic.
-foreach folder : ['tree', 'snapshot', 'pack', 'backup/engine']
+foreach folder : ['tree', 'snapshot', 'pack', 'backup']
   subdir(folder)
 endforeach
-engine_needs = [admin, subprocess, dependencies['libxxhash'], dependencies['liblz4'], dependencies['libzstd'],
+engine_needs = [admin, backup_plan, subprocess, dependencies['libxxhash'], dependencies['liblz4'], dependencies['libzstd'],
   dependencies['zlib']]
 engines = declare_dependency(dependencies: engine_needs,
   link_with: [

@@ -7,7 +7,6 @@ mkfs_trainfs = executable('mkfs.trainfs', 'mkfs/mkfs_trainfs.cc', 'mkfs/key_file
 bash_completions = get_option('datadir') / 'bash-completion' / 'completions'
 zsh_completions = get_option('datadir') / 'zsh' / (get_option('prefix') == '/usr' ? 'vendor-completions' : 'site-functions')
 subdir('tfs')
-subdir('load')
 install_data('completion/tfs.bash', rename: 'tfs', install_dir: bash_completions)
 # Installed it finds the programs of the system, in the checkout those in build/.
 install_data('minicluster', rename: 'trainfs-minicluster', install_dir: get_option('bindir'),

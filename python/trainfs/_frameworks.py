@@ -1,7 +1,7 @@
 """Finds out which training framework is using a sampler, by looking at the call stack.
 
 Accelerate and Lightning wrap a sampler without telling it, and each then needs it to behave in its own way.
-test/clients/frameworks/pytorch_frameworks.py checks this module against the real frameworks.
+test/clients/pytorch_frameworks.py checks this module against the real frameworks.
 """
 
 from __future__ import annotations

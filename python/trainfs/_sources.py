@@ -1,4 +1,4 @@
-"""Finds the files that a path, a pattern or a list of these names. src/pack/source/patterns.h has the same rules."""
+"""Finds the files that a path, a pattern or a list of these names. src/pack/patterns.h has the same rules."""
 
 from __future__ import annotations
 

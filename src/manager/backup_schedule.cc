@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "backup/policy.h"
+#include "backup_formats/policy.h"
 #include "base/small_file.h"
 #include "manager/tfs_runs.h"
 #include "trainfs/base/logging.h"

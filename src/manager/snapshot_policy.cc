@@ -5,7 +5,7 @@
 #include <map>
 
 #include "admin/output/plain_text.h"
-#include "backup/snapshot_schedules.h"
+#include "backup_formats/snapshot_schedules.h"
 #include "base/server_list.h"
 
 namespace trainfs::manager {

@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include <string_view>
 
-#include "backup/store_dump.h"
+#include "backup_formats/store_dump.h"
 #include "mds/base/system.h"
 #include "mds/cluster/chains/adoption.h"
 #include "mds/replica/raft/store_copy.h"

@@ -12,10 +12,10 @@
 #include "admin/output/plain_text.h"
 #include "pack/binary_index.h"
 #include "pack/released_files.h"
+#include "pack/row_reader.h"
 #include "pack/row_shards.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
-#include "pack/source/row_reader.h"
 #include "pack/spread.h"
 #include "tree/directory_reader.h"
 

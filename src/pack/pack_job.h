@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "pack/plan.h"
-#include "pack/source/warnings.h"
+#include "pack/warnings.h"
 #include "pack/workers.h"
 #include "tree/failure.h"
 

@@ -7,9 +7,9 @@
 
 #include "admin/output/plain_text.h"
 #include "pack/released_files.h"
+#include "pack/row_reader.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
-#include "pack/source/row_reader.h"
 #include "pack/spread.h"
 
 namespace trainfs::tfs::pack {

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "pack/corpus/index_job.h"
+#include "pack/index_job.h"
 #include "pack/pack_job.h"
 #include "pack/released_files.h"
 #include "pack/shard_reader.h"

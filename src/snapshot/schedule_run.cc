@@ -5,7 +5,7 @@
 #include "admin/cluster/cluster.h"
 #include "admin/health/clock_health.h"
 #include "admin/services/config_client.h"
-#include "backup/snapshot_schedules.h"
+#include "backup_formats/snapshot_schedules.h"
 #include "snapshot/private_mount.h"
 #include "snapshot/scheduled_snapshots.h"
 #include "snapshot/work_directory.h"

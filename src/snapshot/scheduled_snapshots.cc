@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <map>
 
-#include "backup/snapshot_schedules.h"
+#include "backup_formats/snapshot_schedules.h"
 #include "snapshot/snapshot_directory.h"
 #include "snapshot/snapshots.h"
 #include "snapshot/tree_compare.h"

@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "backup/manifest.h"
+#include "backup_formats/manifest.h"
 #include "snapshot/refusals.h"
 #include "snapshot/snapshot_directory.h"
 #include "snapshot/tree_remove.h"

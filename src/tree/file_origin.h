@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "backup/manifest.h"
+#include "backup_formats/manifest.h"
 #include "trainfs/result.h"
 
 namespace trainfs::tfs {

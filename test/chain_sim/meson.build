@@ -7,7 +7,7 @@ foreach source : [
     'oss/store/block_sums.cc', 'oss/store/chain_board.cc', 'oss/store/object_list.cc', 'oss/store/object_record.cc',
     'oss/store/object_store.cc', 'oss/store/object_store_lost.cc', 'oss/store/object_store_replica.cc',
     'oss/store/object_store_state.cc', 'oss/store/object_store_sums.cc', 'oss/store/object_store_sync.cc',
-    'oss/store/stream/object_store_stream.cc',
+    'oss/store/object_store_stream.cc',
     'oss/store/range_lock.cc', 'mds/cluster/chains/member_choice.cc', 'mds/cluster/chains/supervisor.cc',
     'mds/cluster/chains/supervisor_plans.cc', 'mds/cluster/chains/table.cc', 'mds/cluster/chains/transitions.cc',
     'protocol/bulk.cc', 'protocol/chain.cc', 'protocol/object_id.cc']

@@ -4,16 +4,16 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "backup/class_state.h"
-#include "backup/expiry.h"
-#include "backup/manifest.h"
-#include "backup/policy.h"
-#include "backup/quota_text.h"
-#include "backup/restore_errors.h"
-#include "backup/restore_plan.h"
-#include "backup/snapshot_schedules.h"
-#include "backup/status.h"
-#include "backup/store_dump.h"
+#include "backup/plan/expiry.h"
+#include "backup/plan/restore_errors.h"
+#include "backup/plan/restore_plan.h"
+#include "backup_formats/class_state.h"
+#include "backup_formats/manifest.h"
+#include "backup_formats/policy.h"
+#include "backup_formats/quota_text.h"
+#include "backup_formats/snapshot_schedules.h"
+#include "backup_formats/status.h"
+#include "backup_formats/store_dump.h"
 #include "oss/control/known_rows.h"
 #include "target.h"
 

@@ -3,7 +3,7 @@
 #include "fuse_client/relay/bucket_relay.h"
 #include "library/agent/capnp_json.h"
 #include "target.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 using namespace trainfs;
 using fuzz::require;

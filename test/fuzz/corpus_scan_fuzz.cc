@@ -1,5 +1,5 @@
 // What tfs index parses: tar files and JSONL files. It reads only forward, and inside the file.
-#include "pack/corpus/corpus_scan.h"
+#include "pack/corpus_scan.h"
 #include "target.h"
 
 using namespace trainfs;

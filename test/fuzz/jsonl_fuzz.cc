@@ -4,7 +4,7 @@
 #include <tuple>
 
 #include "pack/jsonl_rows.h"
-#include "pack/source/patterns.h"
+#include "pack/patterns.h"
 #include "target.h"
 #include "tree/failure.h"
 

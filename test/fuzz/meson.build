@@ -37,7 +37,7 @@ fuzz_targets = {
   'key_file': auth,
   'key_records': auth,
   'handshake': auth,
-  'backup': [backup, oss_control],
+  'backup': [backup_plan, oss_control],
   'activity': [mds_server_dep, client_core_dep, manager_monitor_dep, tfs_dep],
   'bucket_json': [library_dep, fuse_support_dep],
   'corpus_scan': [tfs_dep],

@@ -3,7 +3,7 @@
 #include "oss/control/scrub_record.h"
 #include "oss/store/affiliation.h"
 #include "oss/store/index/start_file.h"
-#include "oss/store/log/mark_log.h"
+#include "oss/store/mark_log.h"
 #include "target.h"
 #include "trainfs/base/codec.h"
 #include "trainfs/protocol/bulk.h"

@@ -111,13 +111,14 @@ RpcCommands::RpcCommands(kj::AsyncIoContext& io, const std::string& schemaDirect
       includeDirectory_(openDirectory(TRAINFS_CAPNP_INCLUDES)),
       importPath_(includeDirectory_.get()) {
   for (const auto& name : schemaDirectory_->listNames()) {
-    if (!name.endsWith(".capnp")) continue;
+    if (!name.endsWith(".capnp") || name == "buckets.capnp") continue;
     description_["files"].push_back(name.cStr());
     const auto file = parser_.parseFromDirectory(*schemaDirectory_, kj::Path(name),
                                                  kj::arrayPtr(&importPath_, 1));
     for (auto nested : file.getAllNested()) learn(nested, nested.getUnqualifiedName().cStr());
   }
-  learn(parser_.parseFromDirectory(*schemaDirectory_, kj::Path({"bucket", "buckets.capnp"}),
+  // The names of this file get a prefix.
+  learn(parser_.parseFromDirectory(*schemaDirectory_, kj::Path("buckets.capnp"),
                                    kj::arrayPtr(&importPath_, 1)),
         "bucket");
 }

@@ -1005,7 +1005,7 @@ struct Ost {
 }
 
 struct StatusQuery {
-  sections @0 :UInt8;        # src/protocol/status/sections.h
+  sections @0 :UInt8;        # src/protocol/sections.h
   first @1 :UInt64;          # the lowest ID or index that is wanted of the first of these sections
   continues @2 :Bool;        # the reply has only the lists
 }

@@ -58,7 +58,7 @@ struct Letter {
 }
 
 struct Standing {
-  # See src/mds/replica/raft/standing/vote_gate.h.
+  # See src/mds/replica/raft/vote_gate.h.
   lastIndex @0 :UInt64;
   lastTerm @1 :UInt64;
   matchIndex @2 :UInt64;
@@ -83,7 +83,7 @@ struct ScrubDigest {
 }
 
 struct ReplicaCondition {
-  # See src/protocol/status/replica_condition.h.
+  # See src/protocol/replica_condition.h.
   fault @0 :UInt8;
   detail @1 :Text;
   full @2 :Bool;

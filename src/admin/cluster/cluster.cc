@@ -6,7 +6,7 @@
 #include "admin/cluster/call_leader.h"
 #include "admin/cluster/relay_client.h"
 #include "protocol/config_wire.h"
-#include "protocol/status/pages.h"
+#include "protocol/pages.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/connect.h"
 #include "trainfs/protocol/object_id.h"

@@ -11,7 +11,7 @@
 #include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "auth/policy.h"
-#include "protocol/status/sections.h"
+#include "protocol/sections.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_config.h"
 #include "trainfs/protocol/connection_stats.h"

@@ -16,7 +16,7 @@
 #include "admin/cluster/mounts.h"
 #include "mds.capnp.h"
 #include "protocol/identity.h"
-#include "protocol/status/replica_condition.h"
+#include "protocol/replica_condition.h"
 #include "trainfs/base/socket_address.h"
 
 namespace trainfs::tfs {

@@ -10,7 +10,7 @@
 
 #include "admin/cluster/mounts.h"
 #include "protocol/relay.h"
-#include "protocol/status/sections.h"
+#include "protocol/sections.h"
 
 namespace trainfs::tfs {
 

@@ -9,7 +9,7 @@
 
 #include "admin/cluster/cluster.h"
 #include "admin/cluster/mounts.h"
-#include "protocol/status/replica_condition.h"
+#include "protocol/replica_condition.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::tfs {

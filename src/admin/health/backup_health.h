@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "admin/health/diagnosis.h"
-#include "backup/status.h"
+#include "backup_formats/status.h"
 
 namespace trainfs::tfs {
 

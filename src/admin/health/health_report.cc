@@ -13,8 +13,8 @@
 #include "admin/health/replication.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "backup/snapshot_schedules.h"
-#include "backup/status.h"
+#include "backup_formats/snapshot_schedules.h"
+#include "backup_formats/status.h"
 #include "trainfs/base/stable_sort.h"
 
 namespace trainfs::tfs {

@@ -5,8 +5,8 @@
 
 #include "activity/alert_parameters.h"
 #include "admin/services/manager_client.h"
-#include "backup/snapshot_schedules.h"
-#include "backup/status.h"
+#include "backup_formats/snapshot_schedules.h"
+#include "backup_formats/status.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 #include "trainfs/types.h"
 
 namespace trainfs::tfs {

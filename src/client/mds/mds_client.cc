@@ -2,9 +2,9 @@
 
 #include "client/base/grant_table.h"
 #include "client/dirops/async_dirops.h"
-#include "client/mds/calls/mds_batches.h"
-#include "client/mds/calls/mds_lock_call.h"
-#include "client/mds/calls/mdt_router.h"
+#include "client/mds/mds_batches.h"
+#include "client/mds/mds_lock_call.h"
+#include "client/mds/mdt_router.h"
 #include "client/mds/mds_thread.h"
 #include "client/mds/mds_wire.h"
 

@@ -23,7 +23,7 @@
 
 #include "client/base/boot_clock.h"
 #include "client/base/statistics.h"
-#include "protocol/status/sections.h"
+#include "protocol/sections.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"

@@ -8,7 +8,7 @@
 
 #include "activity/wire.h"
 #include "auth/rpc_stream.h"
-#include "protocol/status/pages.h"
+#include "protocol/pages.h"
 
 namespace trainfs::client {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/ops/local_change.h"
-#include "client/ops/order/loss_checks.h"
+#include "client/ops/loss_checks.h"
 
 namespace trainfs::client::ops {
 

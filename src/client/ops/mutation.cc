@@ -10,7 +10,7 @@
 #include "client/dirops/async_dirops.h"
 #include "client/ops/entry_change.h"
 #include "client/ops/local_change.h"
-#include "client/ops/order/loss_checks.h"
+#include "client/ops/loss_checks.h"
 #include "striping/layout_text.h"
 
 namespace trainfs::client::ops {

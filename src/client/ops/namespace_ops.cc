@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "client/dirops/async_dirops.h"
+#include "client/ops/loss_checks.h"
 #include "client/ops/mutation.h"
-#include "client/ops/order/loss_checks.h"
-#include "client/ops/order/rename_order.h"
+#include "client/ops/rename_order.h"
 
 namespace trainfs::client::ops {
 

@@ -12,8 +12,8 @@
 #include "client/file/only_once.h"
 #include "client/heat/read_heat.h"
 #include "client/ops/attribute_ops.h"
+#include "client/ops/loss_checks.h"
 #include "client/ops/mutation.h"
-#include "client/ops/order/loss_checks.h"
 #include "striping/layout.h"
 
 namespace trainfs::client::ops {

@@ -1,5 +1,5 @@
 // Decides when a client fetches a page of a directory instead of looking up one name after another.
-// NamesAhead and the simulated clients of tools/load both use it. Pure: no clock and no lock.
+// NamesAhead and the simulated clients of test/load both use it. Pure: no clock and no lock.
 //
 // It is a rent-or-buy rule. Each name that the client uses earns a few entries, and pages never
 // exceed what was earned. Sibling directories share that budget: they are usually the classes of

@@ -2,7 +2,7 @@
 
 #include <cerrno>
 
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::client {
 

@@ -8,7 +8,7 @@
 #include "library/agent/capnp_json.h"
 #include "library/agent/trainfs_agent.h"
 #include "library/api/handles.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::library {
 namespace {

@@ -13,7 +13,7 @@
 #include "library/api/handles.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::library {
 

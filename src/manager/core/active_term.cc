@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "activity/alert_parameters.h"
-#include "backup/snapshot_schedules.h"
-#include "protocol/status/pages.h"
+#include "backup_formats/snapshot_schedules.h"
+#include "protocol/pages.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/server_process.h"

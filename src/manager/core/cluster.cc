@@ -8,7 +8,7 @@
 #include "protocol/config_wire.h"
 #include "protocol/hello.h"
 #include "protocol/map_update.h"
-#include "protocol/status/pages.h"
+#include "protocol/pages.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/connect.h"
 

@@ -21,7 +21,7 @@
 #include "manager/core/stop_signal.h"
 #include "mds.capnp.h"
 #include "protocol/identity.h"
-#include "protocol/status/sections.h"
+#include "protocol/sections.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/space.h"
 #include "trainfs/protocol/cluster_map.h"

@@ -5,7 +5,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/health/replication.h"
-#include "backup/status.h"
+#include "backup_formats/status.h"
 #include "base/escape.h"
 #include "trainfs/base/host_port.h"
 

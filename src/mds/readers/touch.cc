@@ -3,12 +3,12 @@
 #include <variant>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/shares.h"
-#include "mds/state/namespace/tables/access_time_table.h"
-#include "mds/state/namespace/tables/stored_heat.h"
+#include "mds/state/namespace/stored_heat.h"
 
 namespace trainfs::mds {
 namespace {

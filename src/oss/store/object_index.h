@@ -21,7 +21,7 @@
 
 #include "oss/store/index/commit_queue.h"
 #include "oss/store/index/start_file.h"
-#include "oss/store/log/mark_log.h"
+#include "oss/store/mark_log.h"
 #include "oss/store/object_record.h"
 #include "oss/store/verifier_note.h"
 #include "trainfs/result.h"

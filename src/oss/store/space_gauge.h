@@ -10,8 +10,8 @@
 #include <mutex>
 #include <utility>
 
-#include "oss/store/grants/space_grants.h"
 #include "oss/store/listeners.h"
+#include "oss/store/space_grants.h"
 #include "trainfs/base/space.h"
 
 namespace trainfs::oss {

@@ -67,7 +67,7 @@ class ProgramsTest(unittest.TestCase):
             "cluster/file_calls": set(),
             "cluster/simulated_chains": {"test/chain_sim/chain_sim"},
             "cluster/offline_loader": {"programs", "test/long/fill-mdt"},  # Only its Python module names that program.
-            "cluster/loadgen_runs_all_scenarios": {"tools/load/trainfs-load"},
+            "cluster/loadgen_runs_all_scenarios": {"test/load/trainfs-load"},
         }.items():
             self.assertEqual(targets(chosen(only=name)), {"build": EVERY_SCRIPT | further}, name)
 
@@ -128,9 +128,9 @@ class ChangesTest(unittest.TestCase):
         self.assertEqual(len(forms("test/cluster/posix/quotas.sh")), 2)
 
     def test_the_full_form_replaces_the_short_one(self):
-        found = forms("src/backup/engine/repository.cc", "test/cluster/backup/backup_round_trip.sh")
+        found = forms("src/backup/repository.cc", "test/cluster/backup/backup_round_trip.sh")
         self.assertEqual((found["cluster/backup_round_trip"], found["unit/backup"]), ("full", "short"))
-        self.assertIn("test/long/backup_cost.py DIR", after_change("src/backup/engine/repository.cc").by_hand)
+        self.assertIn("test/long/backup_cost.py DIR", after_change("src/backup/repository.cc").by_hand)
 
     def test_a_file_without_a_rule_gets_the_first_check(self):
         check = {test.label for test in chosen(scope=selection.Scope.CHECK)}

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
-#include "backup/expiry.h"
+#include "backup/plan/expiry.h"
 #include "lib/cpp/seed.h"
 
 namespace trainfs::expiry_test {

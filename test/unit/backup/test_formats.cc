@@ -3,11 +3,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <sstream>
 
-#include "backup/class_state.h"
-#include "backup/manifest.h"
-#include "backup/sorted_index.h"
-#include "backup/store_dump.h"
-#include "backup/stored_backup.h"
+#include "backup_formats/class_state.h"
+#include "backup_formats/manifest.h"
+#include "backup_formats/sorted_index.h"
+#include "backup_formats/store_dump.h"
+#include "backup_formats/stored_backup.h"
 #include "base/small_file.h"
 
 namespace trainfs::formats_test {

@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
-#include "backup/policy.h"
-#include "backup/status.h"
+#include "backup_formats/policy.h"
+#include "backup_formats/status.h"
 
 namespace trainfs::policy_test {
 

@@ -4,11 +4,11 @@
 #include <set>
 #include <sstream>
 
-#include "backup/policy.h"
-#include "backup/proof_sample.h"
-#include "backup/quota_text.h"
-#include "backup/restore_errors.h"
-#include "backup/restore_plan.h"
+#include "backup/plan/proof_sample.h"
+#include "backup/plan/restore_errors.h"
+#include "backup/plan/restore_plan.h"
+#include "backup_formats/policy.h"
+#include "backup_formats/quota_text.h"
 
 namespace trainfs::restore_plan_test {
 

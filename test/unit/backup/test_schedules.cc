@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
-#include "backup/snapshot_schedules.h"
+#include "backup_formats/snapshot_schedules.h"
 
 namespace trainfs::schedules_test {
 

@@ -14,8 +14,8 @@
 #include "lib/cpp/seed.h"
 #include "lib/cpp/store_problems.h"
 #include "mds/state/model/keys.h"
-#include "mds/state/namespace/tables/access_time_table.h"
-#include "mds/state/namespace/tables/stored_heat.h"
+#include "mds/state/namespace/access_time_table.h"
+#include "mds/state/namespace/stored_heat.h"
 
 namespace trainfs::mds::tiered_table_test {
 

@@ -13,7 +13,7 @@
 #include "lib/cpp/mem_store.h"
 #include "mds/coordination/sessions/request_order.h"
 #include "mds/state/model/keys.h"
-#include "mds/state/namespace/tables/access_time_table.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/store/buffered_store.h"
 
 namespace trainfs::mds::readers_test {

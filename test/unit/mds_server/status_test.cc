@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "protocol/status/pages.h"
+#include "protocol/pages.h"
 
 namespace trainfs::status_test {
 

@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "base/file_extents.h"
-#include "oss/store/clone/clone_step.h"
+#include "oss/store/clone_step.h"
 #include "store_fixture.h"
 
 namespace trainfs::oss::clones_test {

@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "admin/cluster/failure.h"
-#include "backup/engine/restore/backup_choice.h"
+#include "backup/restore/backup_choice.h"
 #include "tfs/backup/checkpoint_choice.h"
 
 namespace trainfs::tfs::recover_test {

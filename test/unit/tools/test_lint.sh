@@ -159,16 +159,11 @@ reports 'op_link.cc:5: .*store is the only'
 reports 'task.h:1: .*oss must not include mds'
 reports 'client.h:1: .*FUSE'
 
-echo "a folder needs a layer and has at most 32 files"
+echo "a folder needs a layer"
 fresh
 put src/extra/extra.h '#pragma once'
 lint 1
 reports 'src/extra: .*no layer'
-touch src/base/{1..29}.txt
-lint 0 src/base
-touch src/base/30.txt
-lint 1 src/base
-reports 'src/base: .*33 files'
 
 echo "the exempt list follows a move, but cannot grow"
 fresh

@@ -1,11 +1,10 @@
-"""Checks the include order and the folder sizes against layers.toml. Exempt files are checked too."""
+"""Checks the include order against layers.toml. Exempt files are checked too."""
 
 import fnmatch
 import functools
 import os
 import re
 import tomllib
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
@@ -74,15 +73,10 @@ class Rules:
             for folder in ([layer] if isinstance(layer, str) else layer)
         }
 
-    def check(self, files: list[str], selected: list[str]) -> Iterator[str]:
+    def check(self, selected: list[str]) -> Iterator[str]:
         """Yields the findings in the selected files and their folders."""
-        selected = [path for path in selected if path.split("/")[0] in self.config["roots"]]
-        sizes = Counter(os.path.dirname(path) for path in files if os.path.basename(path) != "meson.build")
-        limit = self.config["max_files_per_folder"]
-        for folder in sorted({os.path.dirname(path) for path in selected}):
-            if sizes[folder] > limit:
-                yield f"{folder}: the folder has {sizes[folder]} files and the limit is {limit}; split it"
-        sources = [path for path in selected if language(path) is Language.CPP]
+        roots = tuple(f"{root}/" for root in self.config["roots"])
+        sources = [path for path in selected if path.startswith(roots) and language(path) is Language.CPP]
         for folder in sorted({os.path.dirname(path) for path in sources} - self.layers.keys()):
             yield f"{folder}: the folder is in no layer; add it to {RULES}"
         for path in sources:

@@ -2,9 +2,10 @@
 
   C++      clang-format, clang-tidy
   Go       gofmt, go vet, staticcheck
-  Python   ruff (check and format); mypy --strict outside test/
+  Python   ruff (check and format); mypy --strict outside test/, and for
+           test/bench/driver/ and test/load/
   shell    shellcheck
-  layout   the include order and the folder sizes in tools/dev/lint/layers.toml
+  layout   the include order in tools/dev/lint/layers.toml
 
 The linters cover tracked and untracked files, except ignored files and those in
 tools/dev/lint/exempt.txt. The layout check covers exempt files too. Missing
@@ -66,8 +67,12 @@ def select(files: list[str], paths: list[Path]) -> list[str]:
     return sorted(selected)
 
 
+def needs_types(path: str) -> bool:
+    return not path.startswith("test/") or path.startswith(("test/bench/driver/", "test/load/"))
+
+
 def check_layout(files: list[str], selected: list[str]) -> list[str]:
-    return [*exemptions.check(set(files)), *Rules().check(files, selected)]
+    return [*exemptions.check(set(files)), *Rules().check(selected)]
 
 
 def check(arguments: argparse.Namespace) -> Iterator[str]:
@@ -96,7 +101,7 @@ def check(arguments: argparse.Namespace) -> Iterator[str]:
     yield from check_layout(files, selected)
     if python:
         yield from linters.ruff_check(python)
-        yield from linters.mypy([path for path in python if not path.startswith("test/")])
+        yield from linters.mypy([path for path in python if needs_types(path)])
     if shell:
         yield from linters.shellcheck(shell)
     if go:

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "backup/engine/backup_run.h"
-#include "backup/policy.h"
+#include "backup/backup_run.h"
+#include "backup_formats/policy.h"
 #include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/engine/restore/backup_restore.h"
+#include "backup/restore/backup_restore.h"
 
 namespace trainfs::tfs {
 

@@ -7,7 +7,7 @@
 
 #include "admin/cluster/failure.h"
 #include "admin/output/plain_text.h"
-#include "backup/engine/restore/backup_choice.h"
+#include "backup/restore/backup_choice.h"
 #include "tfs/backup/backup_options.h"
 
 namespace trainfs::tfs {

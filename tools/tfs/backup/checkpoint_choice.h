@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/engine/repository.h"
+#include "backup/repository.h"
 
 namespace trainfs::tfs {
 

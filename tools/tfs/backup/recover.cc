@@ -8,7 +8,7 @@
 #include "admin/cluster/replicas_client.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "backup/engine/backup_source.h"
+#include "backup/backup_source.h"
 #include "process/subprocess.h"
 #include "tfs/access/sources.h"
 #include "tfs/backup/backup_commands.h"

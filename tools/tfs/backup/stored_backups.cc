@@ -12,7 +12,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
-#include "backup/engine/upkeep.h"
+#include "backup/upkeep.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/bucket_notes.h"
 

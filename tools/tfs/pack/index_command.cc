@@ -6,8 +6,8 @@
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "pack/corpus/index_job.h"
 #include "pack/files.h"
+#include "pack/index_job.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/pack/source_options.h"
 #include "trainfs/base/values.h"

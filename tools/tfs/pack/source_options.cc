@@ -2,7 +2,7 @@
 
 #include "pack/codec.h"
 #include "pack/files.h"
-#include "pack/source/patterns.h"
+#include "pack/patterns.h"
 #include "tfs/cli/input_text.h"
 #include "trainfs/base/values.h"
 

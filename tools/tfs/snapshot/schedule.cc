@@ -15,7 +15,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/table.h"
 #include "admin/services/config_client.h"
-#include "backup/snapshot_schedules.h"
+#include "backup_formats/snapshot_schedules.h"
 #include "snapshot/schedule_run.h"
 #include "snapshot/snapshot_directory.h"
 #include "tfs/access/manager_warning.h"

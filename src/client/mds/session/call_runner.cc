@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "protocol/status/replica_condition.h"
+#include "protocol/replica_condition.h"
 #include "trainfs/base/exception_words.h"
 
 namespace trainfs::client {

@@ -16,7 +16,7 @@
 #include "mds/state/namespace/buckets/imports.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "trainfs/base/logging.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::mds {
 namespace {

@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
-#include "mds/maintenance/bucket_cache/eviction_facts.h"
 #include "mds/maintenance/buckets/bucket_names.h"
+#include "mds/maintenance/buckets/eviction_facts.h"
 #include "mds/maintenance/buckets/request_rights.h"
 #include "mds/maintenance/buckets/task_service.h"
 #include "mds/maintenance/buckets/transfer_service.h"

@@ -4,9 +4,9 @@
 
 #include "mds/replica/net/wire.h"
 #include "mds/state/model/seals.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
-#include "mds/state/namespace/tables/access_time_table.h"
 
 namespace trainfs::mds {
 

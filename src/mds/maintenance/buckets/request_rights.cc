@@ -9,7 +9,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "protocol/permissions.h"
 #include "trainfs/base/logging.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::mds {
 

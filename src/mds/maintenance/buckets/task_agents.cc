@@ -9,7 +9,7 @@
 #include "mds/maintenance/buckets/task_service.h"
 #include "mds/readers/readers.h"
 #include "mds/state/namespace/inodes.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::mds {
 namespace {

@@ -14,7 +14,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::mds {
 namespace {

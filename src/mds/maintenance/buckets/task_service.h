@@ -17,10 +17,10 @@
 #include "mds/base/condition.h"
 #include "mds/base/statistics.h"
 #include "mds/coordination/sessions/session_table.h"
-#include "mds/maintenance/bucket_cache/shard_plan.h"
 #include "mds/maintenance/buckets/bucket_wire.h"
+#include "mds/maintenance/buckets/early_ranges.h"
 #include "mds/maintenance/buckets/prefetch_plan.h"
-#include "mds/maintenance/buckets/restores/early_ranges.h"
+#include "mds/maintenance/buckets/shard_plan.h"
 #include "mds/maintenance/buckets/task_queue.h"
 #include "mds/maintenance/policy/policy_parts.h"
 

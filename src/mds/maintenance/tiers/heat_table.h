@@ -14,7 +14,7 @@
 #include "mds/base/condition.h"
 #include "mds/maintenance/policy/policy_parts.h"
 #include "mds/maintenance/tiers/tier_table.h"
-#include "mds/state/namespace/tables/stored_heat.h"
+#include "mds/state/namespace/stored_heat.h"
 #include "tiering/heat.h"
 
 namespace trainfs::mds {

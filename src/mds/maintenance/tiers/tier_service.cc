@@ -15,7 +15,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/paged_scan.h"
 #include "mds/state/namespace/shares.h"
-#include "mds/state/namespace/tables/stored_heat.h"
+#include "mds/state/namespace/stored_heat.h"
 #include "striping/layout.h"
 #include "tiering/rule_file.h"
 #include "trainfs/base/logging.h"

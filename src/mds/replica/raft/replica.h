@@ -17,7 +17,7 @@
 #include "mds/replica/log/replica_storage.h"
 #include "mds/replica/raft/catch_up.h"
 #include "mds/replica/raft/consensus.h"
-#include "mds/replica/raft/standing/replica_standing.h"
+#include "mds/replica/raft/replica_standing.h"
 #include "mds/replica/raft/store_scrub.h"
 
 namespace trainfs::mds {

@@ -9,7 +9,7 @@
 
 #include "mds/replica/raft/replica_connection.h"
 #include "mds/server/admission/entrance.h"
-#include "protocol/status/replica_condition.h"
+#include "protocol/replica_condition.h"
 
 namespace trainfs::mds {
 

@@ -11,7 +11,7 @@
 #include "mds/state/model/protection.h"
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/buckets/origins.h"
-#include "mds/state/namespace/tables/access_time_table.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"

@@ -1,6 +1,6 @@
 #include "mds/state/store/store_damage.h"
 
-#include "protocol/status/replica_condition.h"
+#include "protocol/replica_condition.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {

@@ -2,8 +2,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
-#include "client/mds/calls/mdt_router.h"
 #include "client/mds/held_leases.h"
+#include "client/mds/mdt_router.h"
 
 namespace trainfs::mdt_router_test {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "client/mds/calls/snapshot_filter.h"
+#include "client/mds/snapshot_filter.h"
 
 namespace trainfs::client::snapshot_filter_test {
 namespace {

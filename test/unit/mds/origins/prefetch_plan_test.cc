@@ -5,7 +5,7 @@
 #include <set>
 
 #include "lib/cpp/seed.h"
-#include "mds/maintenance/bucket_cache/shard_plan.h"
+#include "mds/maintenance/buckets/shard_plan.h"
 #include "unit/mds/origins/origin_fixture.h"
 
 namespace trainfs::mds::prefetch_plan_test {

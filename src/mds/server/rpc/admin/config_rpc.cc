@@ -5,8 +5,8 @@
 
 #include "activity/alert_parameters.h"
 #include "activity/limit_rules.h"
-#include "backup/snapshot_schedules.h"
-#include "backup/status.h"
+#include "backup_formats/snapshot_schedules.h"
+#include "backup_formats/status.h"
 #include "mds/cluster/replication/replication_admin.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/rpc/admin/admin_rpc.h"

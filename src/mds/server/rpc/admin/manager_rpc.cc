@@ -18,7 +18,7 @@
 #include "mds/server/rpc/leader_rpc.h"
 #include "mds/state/namespace/inodes.h"
 #include "protocol/manager_wire.h"
-#include "trainfs/protocol/bucket/bucket_message.h"
+#include "trainfs/protocol/bucket_message.h"
 
 namespace trainfs::mds {
 namespace {

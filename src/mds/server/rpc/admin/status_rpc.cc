@@ -8,7 +8,7 @@
 #include "mds/server/rpc/admin/admin_rpc.h"
 #include "protocol/config_wire.h"
 #include "protocol/map_update.h"
-#include "protocol/status/pages.h"
+#include "protocol/pages.h"
 
 namespace trainfs::mds {
 namespace {

@@ -21,7 +21,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/recount.h"
 #include "mds/state/namespace/shares.h"
-#include "mds/state/namespace/tables/tiered_table.h"
+#include "mds/state/namespace/tiered_table.h"
 #include "mds/state/ops/op_run.h"
 #include "mds/state/txn/parts.h"
 #include "trainfs/protocol/acl_names.h"

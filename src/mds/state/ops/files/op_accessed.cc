@@ -1,6 +1,6 @@
 // What clients have read, told by them afterwards. Reading changes atime only, and the changelog
 // has no word for it.
-#include "mds/state/namespace/tables/access_time_table.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/op_run.h"

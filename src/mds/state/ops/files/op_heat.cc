@@ -5,7 +5,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
-#include "mds/state/namespace/tables/tiered_table.h"
+#include "mds/state/namespace/tiered_table.h"
 #include "mds/state/ops/op_run.h"
 #include "tiering/heat.h"
 

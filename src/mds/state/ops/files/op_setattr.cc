@@ -14,7 +14,7 @@
 #include "mds/state/model/protection.h"
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/buckets/origins.h"
-#include "mds/state/namespace/tables/access_time_table.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/inode_acls.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"

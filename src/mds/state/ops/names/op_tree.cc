@@ -10,11 +10,11 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
+#include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/new_inode.h"
-#include "mds/state/namespace/tables/access_time_table.h"
 #include "mds/state/ops/op_run.h"
 
 namespace trainfs::mds {

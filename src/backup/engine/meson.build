@@ -1,4 +1,0 @@
-calling_engine_sources += files('backup_run.cc', 'checkpoint.cc', 'destination_notes.cc', 'local_repository.cc',
-  'repository.cc', 'restic.cc', 'restic_process.cc', 'saved_quotas.cc', 'upkeep.cc')
-subdir('capture')
-subdir('restore')

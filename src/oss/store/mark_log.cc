@@ -1,0 +1,144 @@
+#include "oss/store/mark_log.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "base/small_file.h"
+#include "trainfs/base/codec.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/bulk.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+constexpr uint8_t kMarkRecordVersion = 1;
+constexpr size_t kMarkBodyBytes = kMarkRecordBytes - sizeof(uint64_t);
+constexpr size_t kMarkLogBytes = kMarkRecords * kMarkRecordBytes;
+constexpr size_t kLoggedKeyBytesMax = 255;
+
+}  // namespace
+
+std::optional<std::string> encodeMarkRecord(const MarkRecord& record) {
+  Writer writer;
+  writer.put(kMarkRecordVersion).put(record.number).put(static_cast<uint16_t>(record.keys.size()));
+  for (const auto& key : record.keys) {
+    if (key.empty() || key.size() > kLoggedKeyBytesMax) return std::nullopt;
+    writer.putString(key);
+  }
+  std::string body = writer.take();
+  if (body.size() > kMarkBodyBytes) return std::nullopt;
+  body.resize(kMarkBodyBytes);
+  return body + Writer().put(blockSum(body.data(), body.size())).take();
+}
+
+std::optional<MarkRecord> decodeMarkRecord(std::string_view bytes) {
+  if (bytes.size() != kMarkRecordBytes) return std::nullopt;
+  Reader reader(bytes);
+  if (reader.get<uint8_t>() != kMarkRecordVersion) return std::nullopt;
+  MarkRecord record{.number = reader.get<uint64_t>(), .keys = {}};
+  for (auto left = reader.get<uint16_t>(); left > 0 && reader.ok(); --left)
+    record.keys.emplace_back(reader.getString(kLoggedKeyBytesMax));
+  // This verifies the padding and the checksum too.
+  if (!reader.ok() || encodeMarkRecord(record) != bytes) return std::nullopt;
+  return record;
+}
+
+MarkLog::MarkLog(std::string path, uint64_t applied)
+    : path_(std::move(path)), applied_(applied), last_(applied) {
+  damage_ = load();
+}
+
+std::string MarkLog::load() {
+  if (applied_ == 0 && access(path_.c_str(), F_OK) != 0 && errno == ENOENT) return "";
+  std::string content;
+  if (auto wrong = readSmallFile(path_, kMarkLogBytes, content); !wrong.empty()) return wrong;
+  bool intact = content.size() == kMarkLogBytes;
+  uint64_t found = 0;
+  for (size_t at = 0; at < content.size(); at += kMarkRecordBytes) {
+    const auto slot = std::string_view(content).substr(at, kMarkRecordBytes);
+    auto record = decodeMarkRecord(slot);
+    if (!record && slot.find_first_not_of('\0') != std::string_view::npos) intact = false;
+    if (!record || record->number <= applied_) continue;
+    last_ = std::max(last_, record->number);
+    add(std::move(record->keys));
+    ++found;
+  }
+  return intact && found == last_ - applied_ ? "" : path_ + ": some records are torn or corrupt";
+}
+
+// The file is written in full first, so that a record changes no metadata. O_DIRECT keeps the
+// kernel from writing a whole large folio.
+bool MarkLog::reset() {
+  if (!replaceFile(path_, std::string(kMarkLogBytes, '\0'))) return false;
+  constexpr int kFlags = O_WRONLY | O_DSYNC | O_CLOEXEC;
+  int fd = open(path_.c_str(), kFlags | O_DIRECT);
+  if (fd < 0 && errno == EINVAL) fd = open(path_.c_str(), kFlags);
+  if (fd < 0) return false;
+  file_ = Descriptor(fd);
+  return true;
+}
+
+bool MarkLog::append(std::vector<std::string> keys) {
+  if (needsCommit()) return false;
+  MarkRecord record{.number = last_ + 1, .keys = std::move(keys)};
+  const auto bytes = encodeMarkRecord(record);
+  if (!bytes) return false;
+  const bool isOpen = file_ || reset();
+  // A write that fails may still reach the disk, so the next commit must supersede it.
+  if (isOpen) ++last_;
+  alignas(kMarkRecordBytes) std::array<char, kMarkRecordBytes> block{};
+  std::ranges::copy(*bytes, block.begin());
+  const auto offset = static_cast<off_t>(record.number % kMarkRecords * kMarkRecordBytes);
+  const ssize_t written = isOpen ? pwrite(*file_, block.data(), block.size(), offset) : -1;
+  if (std::cmp_not_equal(written, block.size())) {
+    spdlog::warn("cannot write {}: {}; creating replicas is slower until the server restarts",
+                 path_, written < 0 ? std::strerror(errno) : "short write");
+    failed_ = true;
+    return false;
+  }
+  add(std::move(record.keys));
+  return true;
+}
+
+void MarkLog::add(std::vector<std::string> keys) {
+  const MutexLock lock(mutex_);
+  for (auto& key : keys) pending_.insert(std::move(key));
+  anyPending_ = true;
+}
+
+std::optional<uint64_t> MarkLog::unapplied() const {
+  return last_ == applied_ ? std::nullopt : std::optional(last_);
+}
+
+void MarkLog::setApplied() {
+  applied_ = last_;
+  const MutexLock lock(mutex_);
+  pending_.clear();
+  anyPending_ = false;
+}
+
+bool MarkLog::contains(const std::string& key) const {
+  if (!anyPending_) return false;
+  const MutexLock lock(mutex_);
+  return pending_.contains(key);
+}
+
+std::vector<std::string> MarkLog::pending(const std::string& prefix, const std::string& from,
+                                          size_t most) const {
+  std::vector<std::string> found;
+  if (!anyPending_) return found;
+  const MutexLock lock(mutex_);
+  for (auto key = pending_.lower_bound(from);
+       key != pending_.end() && key->starts_with(prefix) && found.size() < most; ++key)
+    found.push_back(*key);
+  return found;
+}
+
+}  // namespace trainfs::oss
