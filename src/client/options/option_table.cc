@@ -203,7 +203,7 @@ constexpr auto kOptions = std::to_array<Option>({
      .help = "has no effect; requires ro"},
     {.name = "writeback", .opposite = "nowriteback", .value = kSwitch<&O::writesBack>,
      .flags = kVolume,
-     .help = "buffer small writes; they are lost if the client crashes before close or fsync"},
+     .help = "buffer small writes; a node crash or an eviction before close or fsync loses them"},
     {.name = "async_dirops", .opposite = "noasync_dirops", .value = kSwitch<&O::asyncDirops>,
      .flags = kVolume,
      .help = "create and unlink files without waiting for the MDS; the latest ones are lost if "
