@@ -1,7 +1,7 @@
 """Runs a researcher's everyday work against a mounted directory. tools/bench calls this program.
 
-It needs Debian's python3-numpy, whose files are the environment that it unpacks. docs/users/performance.md defines the
-rows.
+It needs Debian's python3-numpy, whose files are the environment that it unpacks.
+docs/contributors/benchmarks.md defines the rows.
 """
 
 import argparse

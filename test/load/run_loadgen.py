@@ -18,8 +18,8 @@ three MDSs, three copies, keys, activity reports and a manager. The scenarios:
   unmount         all unmount at once
   library-idle    as many library sessions as clients, 40 on each node, read a file and stay idle
 
-docs/operators/sizing.md explains the results. The exit status is 0 if there was no error and no eviction and --check
-met its targets, 1 otherwise, and 2 for wrong usage.
+docs/contributors/sizing-method.md explains the results. The exit status is 0 if there was no error and no
+eviction and --check met its targets, 1 otherwise, and 2 for wrong usage.
 """
 
 import argparse

@@ -1,6 +1,6 @@
 // The steps of the scenarios. Each runs a workload on all clients at once, or prepares or verifies
 // one. load_scenarios.py chooses the steps and measures the servers meanwhile.
-// docs/operators/sizing.md describes the scenarios. Owns the simulated nodes.
+// docs/contributors/sizing-method.md describes the scenarios. Owns the simulated nodes.
 #pragma once
 
 #include <kj/async.h>

@@ -6,7 +6,7 @@
 The systems run in alternation, and each result is a median. All servers run in a new network namespace.
 
 Run it as root on an idle machine that has Debian's rclone and s3fs. It needs 35 GB of space, or 8 GB with --quick.
-docs/users/performance.md has the method.
+docs/contributors/benchmarks.md has the method.
 """
 
 import argparse

@@ -8,7 +8,8 @@
 `peers` needs xxhash, and `parquet` needs pyarrow. Both measure the libraries that are installed.
 $PYTHON names the Python that has them.
 
-Run it as root on an idle machine. It needs 7 GB of space, and about six minutes. docs/users/datasets.md has the method.
+Run it as root on an idle machine. It needs 7 GB of space, and about six minutes.
+docs/contributors/benchmarks.md has the method.
 """
 
 import argparse

@@ -13,12 +13,13 @@
                                       compare the servers' CPU time for small operations with that release instead
   bench --show FILE                   print saved results
   bench ... --docs DIR                also write a report, DIR/speed.md, and its chart, DIR/speed.svg
-  bench ... --page docs/users/performance.md
+  bench ... --page docs/contributors/benchmarks.md
                                       also replace the generated tables of that page
 
 The systems run in alternation. A run starts a system empty, measures the rows, and removes the system. Each result is
-the median of the runs. The output ends with the floor of each row and whether it is met. docs/users/performance.md
-defines the rows and the output. Run it as root on an idle machine. One run of one system takes a few minutes.
+the median of the runs. The output ends with the floor of each row and whether it is met.
+docs/contributors/benchmarks.md defines the rows and the output.
+Run it as root on an idle machine. One run of one system takes a few minutes.
 
 With --site, each system stores three copies, and its client is in a network namespace of its own, --rtt-ms away from
 the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs` and

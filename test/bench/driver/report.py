@@ -1,4 +1,4 @@
-"""Assembles the tables for the terminal, for docs/users/performance.md, and for a separate report with a chart."""
+"""Assembles the tables for the terminal, for docs/contributors/benchmarks.md, and for a report with a chart."""
 
 import re
 from collections.abc import Callable
@@ -201,7 +201,7 @@ def site_text(results: Results) -> str:
     return paragraphs(
         "# Benchmark results",
         "`tools/bench --site` measured these results. A ratio above 1 means that trainfs is better.\n"
-        "`docs/users/performance.md` in the trainfs source defines the rows and the systems.",
+        "`docs/contributors/benchmarks.md` in the trainfs source defines the rows and the systems.",
         terminal(results),
         "![Performance relative to the best system, by row](speed.svg)",
         setup_list(results),
@@ -215,7 +215,7 @@ def loopback_text(results: Results) -> str:
         "Each result is the median of the runs.\n"
         "A ratio above 1 means that trainfs is better. "
         "The best peer is the best other distributed file system in that row.\n"
-        "`docs/users/performance.md` in the trainfs source defines the rows and the systems.",
+        "`docs/contributors/benchmarks.md` in the trainfs source defines the rows and the systems.",
         *(generate(results) for generate in LOOPBACK_SECTIONS.values()),
         "## Client that reads over the network",
         "The client reads all data from the servers over loopback TCP (`-o nolocal_reads`).",

@@ -1,4 +1,4 @@
-"""The names of the rows, in the order in which they are measured. docs/users/performance.md defines them."""
+"""The names of the rows, in the order in which they are measured. docs/contributors/benchmarks.md defines them."""
 
 from fnmatch import fnmatchcase
 

@@ -2,7 +2,7 @@
 
 For each row, it copies the data set to DIR, remounts, and runs two epochs. An epoch visits every sample once, in a
 seeded order, with newly forked workers. The time runs from the first worker's start to the last worker's end.
-It needs the packages of test/lib/harness/python_packages.txt. docs/users/performance.md defines the rows.
+It needs the packages of test/lib/harness/python_packages.txt. docs/contributors/benchmarks.md defines the rows.
 """
 
 import argparse

@@ -14,10 +14,10 @@ grep -Eq "mmap_read_cold_client .* (met|missed) " "$WORK/speed.md" || fail "mapp
 grep -q "cpu_per_gb_read" "$WORK/speed.svg" || fail "nothing is drawn"
 # --page replaces the generated tables of the manual's page, and keeps the text around them.
 hand_written() { sed '/<!-- begin bench:/,/<!-- end bench:/d' "$1"; }
-cp "$ROOT/docs/users/performance.md" "$WORK/page.md"
+cp "$ROOT/docs/contributors/benchmarks.md" "$WORK/page.md"
 "$ROOT/tools/bench" --show "$WORK/results" --page "$WORK/page.md" >"$WORK/out" || fail "--page failed"
 grep -q "trainfs 1, bare 1, local 1" "$WORK/page.md" || fail "the page was not updated"
-cmp <(hand_written "$ROOT/docs/users/performance.md") <(hand_written "$WORK/page.md") || fail "--page changed hand-written text"
+cmp <(hand_written "$ROOT/docs/contributors/benchmarks.md") <(hand_written "$WORK/page.md") || fail "--page changed hand-written text"
 measure --only local --page "$WORK/speed.md" 2>"$WORK/err" && fail "--page accepted a file without markers"
 grep -q "needs one line <!-- begin bench:network -->" "$WORK/err" || fail "it said: $(cat "$WORK/err")"
 measure --only nosuch 2>"$WORK/err" && fail "it measured what there is not"

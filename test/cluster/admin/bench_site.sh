@@ -34,7 +34,7 @@ turns["local"]["read_1m_cold"]["value"] = 2
 with open("results", "w") as file:
     json.dump(results, file)
 END
-cp "$ROOT/docs/users/performance.md" page.md
+cp "$ROOT/docs/contributors/benchmarks.md" page.md
 "$ROOT/tools/bench" --show results --page page.md >out
 has '^\| write_8m_fsync +\| +1.7 \| +2.00 \| +0.25 \| +met \|$'
 has '^\| epoch_cold_x4 +\| +2.3 \| +2.00 \| +0.25 \| +missed \|$'
@@ -43,4 +43,4 @@ has '^\| du_cold +\| +1 (\| +0.50 ){3}\| +0.9 \| +missed \|$'
 has '^\| cpu_per_gb_write +\| +1 (\| +0.50 ){3}\| +0.7 \| +met \|$'
 has '^The geometric mean of the ratios is 2.00 for .trainfs.\.$' page.md
 other_text() { sed '/<!-- begin bench:site-/,/<!-- end bench:site-/d' "$1"; }
-cmp <(other_text "$ROOT/docs/users/performance.md") <(other_text page.md) || fail "--page changed other text"
+cmp <(other_text "$ROOT/docs/contributors/benchmarks.md") <(other_text page.md) || fail "--page changed other text"

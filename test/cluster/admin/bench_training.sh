@@ -31,7 +31,7 @@ for epoch in ours["webdataset_shards"]["counts"]:
 with open(sys.argv[1], "w") as file:
     json.dump(results, file)
 END
-cp "$ROOT/docs/users/performance.md" "$WORK/page.md"
+cp "$ROOT/docs/contributors/benchmarks.md" "$WORK/page.md"
 printf '<!-- %s bench:floors -->\n' begin end >>"$WORK/page.md" # The manual's page has no verdicts.
 bench --show "$WORK/results" --page "$WORK/page.md" || fail "$(cat "$WORK/err")"
 for file in "$WORK/out" "$WORK/page.md"; do
