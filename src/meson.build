@@ -14,7 +14,7 @@ foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain'
 endforeach
 rpc_lib = static_library('rpc', schemas, 'protocol/config_wire.cc', 'base/exception_words.cc', 'protocol/lock_wire.cc', 'protocol/reclaim_wire.cc',
   'protocol/connect.cc', 'protocol/map_update.cc', 'protocol/identity_choice.cc',
-  'protocol/pages.cc', include_directories: includes,
+  'protocol/pages.cc', 'protocol/operation_wire.cc', include_directories: includes,
   dependencies: dependencies['capnp-rpc'])
 rpc_headers = []
 foreach schema : schemas
@@ -34,7 +34,7 @@ base_lib = static_library('base',
   'base/descriptor_limit.cc', 'base/host_port.cc', 'base/logging.cc', 'base/io/ring.cc',
   'base/small_file.cc', 'base/socket_address.cc', 'base/space.cc', 'base/timer.cc', 'process/mount_source.cc',
   'process/service_manager.cc',
-  'protocol/bulk.cc', 'protocol/loan.cc', 'protocol/lock_ranges.cc', 'protocol/object_id.cc',
+  'protocol/bulk.cc', 'protocol/footprint.cc', 'protocol/loan.cc', 'protocol/lock_ranges.cc', 'protocol/object_id.cc',
   'base/io/io_backend.cc', 'base/io/uring_backend.cc',
   'base/name_resolver.cc', 'base/file_extents.cc', 'base/worker_pool.cc', 'base/io/epoll_backend.cc',
   'base/escape.cc', 'base/mountinfo.cc', 'base/usable_cpus.cc',

@@ -32,6 +32,9 @@ inline constexpr size_t kNameBytesMax = 255;
 inline constexpr size_t kSymlinkBytesMax = 4095;
 inline constexpr size_t kXattrNameBytesMax = 255;
 inline constexpr size_t kXattrValueBytesMax = 64 * kKiB;
+// What a directory's st_size and st_blocks say; as in Lustre it is one block, whatever is in it.
+inline constexpr uint64_t kDirectoryBytes = 4096;
+inline constexpr const char* kLayoutXattr = "trainfs.layout";
 inline constexpr uint64_t kFileBytesMax = (uint64_t{1} << 63) - 1;
 inline constexpr uint32_t kLinksMax = 1u << 31;
 

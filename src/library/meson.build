@@ -1,4 +1,4 @@
-library_base_lib = static_library('library_base', 'base/options.cc', 'base/process.cc', 'base/task.cc',
+library_base_lib = static_library('library_base', 'base/options.cc', 'base/process.cc', 'base/loop.cc',
   dependencies: [base, dependency('threads')])
 library_base_dep = declare_dependency(link_with: library_base_lib,
   dependencies: [client_options_dep, dependency('threads')])

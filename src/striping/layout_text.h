@@ -16,7 +16,7 @@
 
 namespace trainfs::striping {
 
-inline constexpr const char* kLayoutXattr = "trainfs.layout";
+using trainfs::kLayoutXattr;
 
 // The longest line, 2,000 chains, is below 40 KiB; the whole must fit an xattr to be read or set.
 inline constexpr size_t kLayoutTextBytesMax = kXattrValueBytesMax;

@@ -91,11 +91,11 @@ class Mdt {
     std::vector<const mds::Command*> batch;
     for (auto& command : commands) {
       command = {.now = {2, 0},
-                 .op = mds::CreateOp{.parent = kRootInode,
-                                     .name = "file" + std::to_string(++files_),
-                                     .mode = S_IFREG | 0644,
-                                     .newInode = {next_.value++},
-                                     .layout = layout_}};
+                 .op = CreateOp{.parent = kRootInode,
+                                .name = "file" + std::to_string(++files_),
+                                .mode = S_IFREG | 0644,
+                                .newInode = {next_.value++},
+                                .layout = layout_}};
       batch.push_back(&command);
     }
     for (auto& applied : mds::applyBatch(store(), batch, {++index_, 1}))

@@ -103,8 +103,7 @@ void Clients::send(const ChangePtr& change) {
   });
 }
 
-oss::Task<> Clients::serveChange(Server& server, ChangePtr change, uint32_t attempt,
-                                 uint32_t epoch) {
+Task<> Clients::serveChange(Server& server, ChangePtr change, uint32_t attempt, uint32_t epoch) {
   Object& object = *change->object;
   oss::PeerRequest request{.op = change->op,
                            .object = object.id,
@@ -154,7 +153,7 @@ void Clients::acknowledged(Change& change, History::Tick start, uint64_t verifie
                                      : Count::kDestroys);
 }
 
-oss::Task<> Clients::serveRecovery(Server& server, ChangePtr change, uint32_t attempt) {
+Task<> Clients::serveRecovery(Server& server, ChangePtr change, uint32_t attempt) {
   reply(change, attempt, co_await stat(server, *change->object, change->number));
 }
 

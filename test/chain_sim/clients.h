@@ -57,17 +57,17 @@ class Clients {
   void poll(const ChangePtr& change, Duration pause);
   void send(const ChangePtr& change);
   void fence(Change& change);
-  oss::Task<> serveChange(Server& server, ChangePtr change, uint32_t attempt, uint32_t epoch);
+  Task<> serveChange(Server& server, ChangePtr change, uint32_t attempt, uint32_t epoch);
   void acknowledged(Change& change, History::Tick start, uint64_t verifier);
-  oss::Task<> serveRecovery(Server& server, ChangePtr change, uint32_t attempt);
+  Task<> serveRecovery(Server& server, ChangePtr change, uint32_t attempt);
   void reply(const ChangePtr& change, uint32_t attempt, int error);
 
   // -- clients_read.cc --
-  oss::Task<int> read(Server& server, Object& object, uint32_t first, uint32_t end);
-  oss::Task<int> stat(Server& server, Object& object, uint32_t recovered);
-  oss::Task<> borrow(Server& server, Object& object);
-  oss::Task<> scrub(Server& server, Object& object);
-  oss::Task<> verifyReplica(Server& server, Object& object);
+  Task<int> read(Server& server, Object& object, uint32_t first, uint32_t end);
+  Task<int> stat(Server& server, Object& object, uint32_t recovered);
+  Task<> borrow(Server& server, Object& object);
+  Task<> scrub(Server& server, Object& object);
+  Task<> verifyReplica(Server& server, Object& object);
   void useLoans();
   void readLoan(const HeldLoan& loan);
   void observe(Object& object, uint32_t ost, History::Tick start, History::Values seen);

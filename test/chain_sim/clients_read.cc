@@ -12,7 +12,7 @@ namespace {
 
 constexpr size_t kLoansMax = 3;
 
-oss::Task<> ignoreResult(oss::Task<int> request) {
+Task<> ignoreResult(Task<int> request) {
   co_await std::move(request);
 }
 
@@ -71,7 +71,7 @@ void Clients::checkError(Server& server, const Object& object, int error, bool e
                      nameOfError(error), object.number));
 }
 
-oss::Task<int> Clients::read(Server& server, Object& object, uint32_t first, uint32_t end) {
+Task<int> Clients::read(Server& server, Object& object, uint32_t first, uint32_t end) {
   using Reading = oss::ObjectStore::Reading;
   const FileRange range{kBorders[first], kBorders[end] - kBorders[first]};
   const size_t roomBytes = oss::ObjectStore::roomFor(range);
@@ -99,7 +99,7 @@ oss::Task<int> Clients::read(Server& server, Object& object, uint32_t first, uin
 }
 
 // `recovered`: the number of a change that was fenced before, or 0.
-oss::Task<int> Clients::stat(Server& server, Object& object, uint32_t recovered) {
+Task<int> Clients::stat(Server& server, Object& object, uint32_t recovered) {
   const History::Tick start = object.history.tick();
   const bool excused = mayFail(server, object);
   const auto figures = co_await server.workerFor(object.id).replicas.stat(object.chain, object.id);
@@ -123,7 +123,7 @@ oss::Task<int> Clients::stat(Server& server, Object& object, uint32_t recovered)
   co_return 0;
 }
 
-oss::Task<> Clients::scrub(Server& server, Object& object) {
+Task<> Clients::scrub(Server& server, Object& object) {
   auto& replicas = server.workerFor(object.id).replicas;
   if (replicas.chainOf(object.id) != object.chain) co_return;
   (void)co_await replicas.repair(object.chain, object.id, {0, kBorders.back()});
@@ -134,7 +134,7 @@ oss::Task<> Clients::scrub(Server& server, Object& object) {
 
 // ---- short-circuit reads ----
 
-oss::Task<> Clients::borrow(Server& server, Object& object) {
+Task<> Clients::borrow(Server& server, Object& object) {
   const auto epoch = server.epochOf(object.chain);
   if (!epoch) co_return;
   const oss::ChainRef ref{object.chain, epoch->row.epoch};
@@ -199,7 +199,7 @@ void Clients::verify(Object& object, Node& node) {
   server->after(0us, [this, server, &object] { server->serve(verifyReplica(*server, object)); });
 }
 
-oss::Task<> Clients::verifyReplica(Server& server, Object& object) {
+Task<> Clients::verifyReplica(Server& server, Object& object) {
   for (oss::Backoff backoff(server.workerFor(object.id).reactor);; co_await backoff.wait()) {
     const int error = co_await read(server, object, 0, kCells);
     if (cluster_.mdt->row(object.chain).find(server.node.ost) == nullptr) break;

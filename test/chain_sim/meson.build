@@ -6,7 +6,10 @@ foreach source : [
     'oss/chain/marks.cc', 'oss/chain/member.cc', 'oss/chain/replicas.cc', 'oss/loop/reactor.cc',
     'oss/store/block_sums.cc', 'oss/store/chain_board.cc', 'oss/store/object_list.cc', 'oss/store/object_record.cc',
     'oss/store/object_store.cc', 'oss/store/object_store_lost.cc', 'oss/store/object_store_replica.cc',
-    'oss/store/object_store_state.cc', 'oss/store/object_store_sums.cc', 'oss/store/object_store_sync.cc',
+    'oss/store/object_store_sums.cc',
+    'oss/store/store_io.cc', 'oss/store/directory_syncer.cc', 'oss/store/dirty_objects.cc',
+    'oss/store/object_checksums.cc', 'oss/store/object_cache.cc', 'oss/store/object_syncer.cc',
+    'oss/store/object_cleaner.cc', 'oss/store/block_scrubber.cc',
     'oss/store/object_store_stream.cc',
     'oss/store/range_lock.cc', 'mds/cluster/chains/member_choice.cc', 'mds/cluster/chains/supervisor.cc',
     'mds/cluster/chains/supervisor_plans.cc', 'mds/cluster/chains/table.cc', 'mds/cluster/chains/transitions.cc',
@@ -22,5 +25,5 @@ chain_sim = executable('chain_sim', chain_sim_product, 'clients.cc', 'clients_re
   'main.cc', 'mdt.cc', 'network.cc', 'schedule.cc', 'seams.cc', 'server.cc', 'world.cc',
   include_directories: [includes, include_directories('..')], cpp_args: xxhash_dispatch, link_args: chain_sim_wrapped,
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['liburing']],
-  override_options: ['optimization=1', 'unity_size=30'])
+  override_options: ['optimization=1', 'unity_size=36'])
 test('chain_sim', chain_sim, args: ['--seeds', '300'], suite: 'simulation', timeout: 300)

@@ -27,8 +27,8 @@ const char* nameOfError(int error) {
   return error == 0 ? "ok" : strerrorname_np(error);
 }
 
-oss::Task<oss::PeerReply> Links::call(const oss::PeerAddress& to, const oss::PeerRequest& request,
-                                      const std::atomic<bool>& ended) {
+Task<oss::PeerReply> Links::call(const oss::PeerAddress& to, const oss::PeerRequest& request,
+                                 const std::atomic<bool>& ended) {
   Cluster& cluster = server_.cluster;
   const auto receiver = std::weak_ptr(cluster.nodes[request.ost].server);
   const uint32_t worker = workerOf(request.object, to.ports.size());
@@ -87,7 +87,7 @@ void Network::carry(const CallPtr& call, Duration delay, Action arrived) {
   });
 }
 
-oss::Task<> Network::answer(Server& server, CallPtr call) {
+Task<> Network::answer(Server& server, CallPtr call) {
   using enum oss::PeerOp;
   World& world = cluster_.world;
   const oss::PeerRequest& request = call->request;

@@ -18,8 +18,8 @@ class Links final : public oss::PeerLinks {
  public:
   explicit Links(Server& server) : server_(server) {}
 
-  oss::Task<oss::PeerReply> call(const oss::PeerAddress& to, const oss::PeerRequest& request,
-                                 const std::atomic<bool>& ended) override;
+  Task<oss::PeerReply> call(const oss::PeerAddress& to, const oss::PeerRequest& request,
+                            const std::atomic<bool>& ended) override;
   void cancelEnded() override;
 
  private:
@@ -58,7 +58,7 @@ class Network {
   void send(const CallPtr& call);
   // Runs `arrived` when the partition between the two ends of the call is over.
   void carry(const CallPtr& call, Duration delay, Action arrived);
-  oss::Task<> answer(Server& server, CallPtr call);
+  Task<> answer(Server& server, CallPtr call);
   void finish(const CallPtr& call, oss::PeerReply reply);
 
   Cluster& cluster_;

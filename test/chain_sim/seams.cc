@@ -265,6 +265,10 @@ bool isCached(int file, FileRange range) {
   return false;
 }
 
+Eviction evictFromCache(int /*file*/, uint64_t /*sizeBytes*/) {
+  return Eviction::kUncertain;
+}
+
 // `note` says how the last run has ended.
 ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, uint64_t boot,
                          bool olderCopy, uint64_t mapBytes)

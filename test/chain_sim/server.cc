@@ -90,7 +90,7 @@ void Server::resume() {
   for (auto& action : std::exchange(delayed_, {})) after(world.latency(100us), std::move(action));
 }
 
-oss::Task<> Server::counted(oss::Task<> request) {
+Task<> Server::counted(Task<> request) {
   ++requests_;
   co_await std::move(request);
   --requests_;
@@ -108,16 +108,16 @@ oss::ChainEpochPtr Server::epochOf(ChainId chain) const {
 
 void Server::tick() {
   for (Worker& each : workers_) {
-    each.store.tick();
+    each.store.cleaner().tick();
     each.replicas.tick();
   }
   after(1s, [this] { tick(); });
 }
 
-oss::Task<> Server::cleanLeftovers() {
+Task<> Server::cleanLeftovers() {
   for (const Object& object : cluster.objects)
     if (node.disk.find(object.id))
-      (void)co_await workerFor(object.id).store.cleanLeftover(object.id);
+      (void)co_await workerFor(object.id).store.cleaner().cleanLeftover(object.id);
 }
 
 // ---- MDT0 ----
@@ -179,10 +179,10 @@ void Server::update(uint64_t registration, const Mdt::Update& update) {
 
 void Server::stop(Action ended) {
   if (std::exchange(stopping_, true)) return;
-  after(0us, [this, ended = std::move(ended)] { oss::spawn(shutDown(ended)); });
+  after(0us, [this, ended = std::move(ended)] { spawn(shutDown(ended)); });
 }
 
-oss::Task<> Server::shutDown(Action ended) {
+Task<> Server::shutDown(Action ended) {
   oss::Reactor& reactor = workers_.front().reactor;
   board.resignAll();
   while (std::chrono::steady_clock::now() < board.loansUntil())
@@ -194,7 +194,7 @@ oss::Task<> Server::shutDown(Action ended) {
   for (oss::Backoff backoff(reactor); requests_ > 0 || !std::ranges::all_of(workers_, isIdle);)
     co_await backoff.wait();
   bool clean = true;
-  for (Worker& each : workers_) clean = co_await each.store.cleanAll() && clean;
+  for (Worker& each : workers_) clean = co_await each.store.cleaner().cleanAll() && clean;
   node.disk.stoppedInOrder = clean;
   world.after(0us, [weak = weak_from_this(), ended] {
     if (!weak.expired()) ended();

@@ -44,7 +44,7 @@ class Server : public std::enable_shared_from_this<Server> {
   // Runs the action in this server, unless it has ended by then. A pause delays it.
   void after(Duration delay, Action action);
   // Runs a request, which a clean shutdown waits for. Call it from such an action.
-  void serve(oss::Task<> request) { oss::spawn(counted(std::move(request))); }
+  void serve(Task<> request) { spawn(counted(std::move(request))); }
 
   uint32_t workers() const { return workers_.size(); }
   Worker& worker(uint32_t number) { return workers_[number]; }
@@ -88,13 +88,13 @@ class Server : public std::enable_shared_from_this<Server> {
   void submit(const io_uring_sqe& entry);
   int execute(const Operation& operation);
   void commitNext();
-  oss::Task<> counted(oss::Task<> request);
+  Task<> counted(Task<> request);
   void tick();
   void renew();
   void report();
   void extendLease(Duration sent, bool begins);
-  oss::Task<> cleanLeftovers();
-  oss::Task<> shutDown(Action ended);
+  Task<> cleanLeftovers();
+  Task<> shutDown(Action ended);
 
   const uint64_t verifier_, incarnation_;
   oss::Lease lease_;

@@ -32,7 +32,7 @@ std::string message(char kind, Fill fill) {
 }
 
 std::string operation(const client::Operation& op) {
-  return message<rpc::Operation>(0, [&](auto root) { client::encodeOperation(op, root); });
+  return message<rpc::Operation>(0, [&](auto root) { wire::encodeOperation(op, root); });
 }
 
 mds::Node someNode() {
@@ -61,7 +61,7 @@ std::vector<std::string> fuzz::seeds() {
           .parent = {1}, .name = "file", .mode = 0100666, .umask = 022, .target = "t"}),
       operation(LinkOp{{5}, {1}, "link"}),
       operation(AccessedOp{{{{5}, {6, 7}, 8}}}),
-      operation(client::UnlinkOp{{1}, "file", {{5}, {6}}}),
+      operation(client::UnlinkOp{{1}, "file", {}, {{5}, {6}}}),
       operation(client::RmdirOp{{1}, "directory", {}}),
       operation(client::RenameOp{.parent = {1}, .name = "a", .newParent = {2}, .newName = "b"}),
       operation(SetAttrOp{.inode = {5}, .mask = 9, .mode = 0600}),
@@ -93,8 +93,8 @@ std::vector<std::string> fuzz::seeds() {
                                                 [](auto root) {
                                                   auto changes = root.initChanges(2);
                                                   changes[0].setName("file");
-                                                  client::encodeReport({.exists = {{0, 1}}},
-                                                                       changes[1].initReport());
+                                                  wire::encodeReport({.exists = {{0, 1}}},
+                                                                     changes[1].initReport());
                                                 }),
   };
 }
@@ -102,17 +102,17 @@ std::vector<std::string> fuzz::seeds() {
 namespace {
 
 void requireWithinLimits(const mds::ChangeRequest& request) {
-  require(request.keepOpen.size() <= mds::kKeepOpenMax);
-  require(request.layoutText.size() <= mds::kLayoutTextBytesMax);
-  if (auto* create = std::get_if<mds::CreateOp>(&request.op))
-    require(create->name.size() <= kNameBytesMax && create->target.size() <= kSymlinkBytesMax);
-  if (auto* rename = std::get_if<mds::RenameOp>(&request.op))
+  require(request.keepOpen().size() <= wire::kKeepOpenMax);
+  if (auto* create = std::get_if<CreateOp>(&request.op))
+    require(create->name.size() <= kNameBytesMax && create->target.size() <= kSymlinkBytesMax &&
+            create->layoutText.size() <= wire::kLayoutTextBytesMax);
+  if (auto* rename = std::get_if<RenameOp>(&request.op))
     require(rename->name.size() <= kNameBytesMax && rename->newName.size() <= kNameBytesMax);
   if (auto* set = std::get_if<SetXattrOp>(&request.op))
     require(set->name.size() <= kXattrNameBytesMax &&
-            set->value.size() <= mds::kLayoutTextBytesMax);
+            set->value.size() <= wire::kLayoutTextBytesMax);
   if (auto* report = std::get_if<ReportOp>(&request.op))
-    require(report->exists.size() <= mds::kExistsMax);
+    require(report->exists.size() <= wire::kExistsMax);
 }
 
 void requireSound(const client::Node& node) {
@@ -185,7 +185,7 @@ void decodeAs(uint8_t kind, capnp::MessageReader& message) {
       break;
     case 12:
       for (auto& change :
-           mds::decode(message.getRoot<rpc::Session::ExecuteBatchParams>().getChanges()))
+           wire::decodeChanges(message.getRoot<rpc::Session::ExecuteBatchParams>().getChanges()))
         require(change.kind <= BatchedChange::Kind::kSetAttr &&
                 change.target.size() <= kSymlinkBytesMax &&
                 change.name.size() <= kNameBytesMax &&

@@ -69,7 +69,7 @@ kj::Promise<std::optional<Result<client::Outcome>>> Session::execute(
     request.setSlot(0);
     request.setSequence(sequence_);
     request.initIdentity().setUid(uid);
-    client::encodeOperation(operation, request.initOp());
+    wire::encodeOperation(operation, request.initOp());
     return request.send();
   });
   KJ_IF_MAYBE (response, answer) {

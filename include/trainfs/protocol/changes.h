@@ -1,13 +1,18 @@
-// Changes of the name space that mean the same to a client and to the MDS (wire: mds.capnp, Operation). Plain
-// values. What the MDS has to add to a change before it can be applied is in src/mds/state/model/command.h.
+// The operations that a client can request (wire: src/protocol/operation_wire.h). Each describes
+// itself, see footprint.h. The MDS's own are in src/mds/state/model/command.h. Plain values.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
+#include "trainfs/protocol/acl_names.h"
+#include "trainfs/protocol/footprint.h"
 #include "trainfs/types.h"
 
 namespace trainfs {
@@ -30,9 +35,126 @@ enum class ChangeType : uint8_t {
   kMtime = 17,
 };
 
+enum class Opening : uint8_t { kNot, kReading, kWriting };
+
+inline constexpr uint16_t kAnyMdt = 0xffff;  // for a new directory: the MDS chooses
+
+// A client's create is exclusive, see "The path of a create" in docs/design/metadata.md.
+struct CreateOp {  // regular file, directory, symlink, FIFO, socket, device: by the type in `mode`
+  InodeId parent;
+  std::string name;
+  uint32_t mode = 0;   // as asked for
+  uint32_t umask = 0;  // takes from `mode`, unless the parent has a default ACL, which does instead
+  uint64_t device = 0;
+  std::string target;     // symlink
+  bool exclusive = true;  // EEXIST if there; else a regular file there is answered with existed
+  bool writing = false;   // mark it as being written by the session; the MDS sets it from `opening`
+  uint16_t mdt = kAnyMdt;           // that is to have the directory; not logged
+  Opening opening = Opening::kNot;  // how the session has the file open afterwards; not logged
+  bool unnamed = false;   // regular file without a name, held by the session (O_TMPFILE)
+  bool linkable = false;  // unnamed: it may be given a name (no O_EXCL)
+  InodeId newInode;       // chosen by the leader, above every number used before
+  Layout layout;  // regular file: chosen by the leader, first component instantiated if there are
+                  // OSTs; directory: its own default layout, empty for what it inherits
+  std::string layoutText;  // the layout that the client requests, if any; not logged
+
+  static constexpr uint8_t kNumber = 0;
+  static constexpr std::string_view kName = "create";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kGrows; }
+  Footprint footprint() const {
+    const auto after = unnamed ? TouchedEntry::New::kNothing : TouchedEntry::New::kResult;
+    return Footprint::ofEntry({parent, name, TouchedEntry::Old::kUntouched, after});
+  }
+  static void fields(auto& codec, auto& op) {
+    codec(op.parent, op.name, op.mode, op.umask, op.device, op.target, op.exclusive, op.writing,
+          op.unnamed, op.linkable, op.newInode, op.layout);
+  }
+};
+
+struct UnlinkOp {
+  InodeId parent;
+  std::string name;
+  // Sessions that have an inode open (leader's table and the caller's own word): should the last
+  // link of one go, it stays as their orphan instead of being destroyed.
+  std::vector<std::pair<InodeId, SessionId>> holders;
+  std::vector<InodeId> keepOpen;  // what the client has open; not logged
+
+  static constexpr uint8_t kNumber = 2;
+  static constexpr std::string_view kName = "unlink";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kNone; }
+  Footprint footprint() const {
+    return Footprint::ofEntry(
+               {parent, name, TouchedEntry::Old::kUnlinked, TouchedEntry::New::kNothing})
+        .with(Footprint::kFreesObjects);
+  }
+  static void fields(auto& codec, auto& op) { codec(op.parent, op.name, op.holders); }
+};
+
+struct RmdirOp {
+  InodeId parent;
+  std::string name;
+  // As UnlinkOp's: an open directory stays for getattr.
+  std::vector<std::pair<InodeId, SessionId>> holders;
+  std::vector<InodeId> keepOpen;  // what the client has open; not logged
+  InodeId meant;  // ESTALE if the name leads elsewhere; kNoInode: whichever it is; not logged
+
+  static constexpr uint8_t kNumber = 3;
+  static constexpr std::string_view kName = "rmdir";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kNone; }
+  Footprint footprint() const {
+    return Footprint::ofEntry(
+               {parent, name, TouchedEntry::Old::kUnlinked, TouchedEntry::New::kNothing})
+        .with(Footprint::kDirectoryTree);
+  }
+  static void fields(auto& codec, auto& op) { codec(op.parent, op.name, op.holders); }
+};
+
+struct RenameOp {
+  InodeId parent;
+  std::string name;
+  InodeId newParent;
+  std::string newName;
+  bool noReplace = false, exchange = false;
+  std::vector<std::pair<InodeId, SessionId>> holders;
+  bool whiteout = false;  // RENAME_WHITEOUT: leaves a character device 0:0 behind
+  InodeId newInode;       // for that; chosen by the leader
+  std::vector<InodeId> keepOpen;  // what the client has open; not logged
+  InodeId meant;                  // by the new name, as RmdirOp's
+
+  static constexpr uint8_t kNumber = 4;
+  static constexpr std::string_view kName = "rename";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kNone; }
+  Footprint footprint() const {
+    using enum TouchedEntry::Old;
+    using enum TouchedEntry::New;
+    const auto left = exchange ? kExchanged : whiteout ? kWhiteout : kNothing;
+    return Footprint::ofMove({parent, name, kMoved, left},
+                             {newParent, newName, exchange ? kMoved : kUnlinked, kResult})
+        .with(Footprint::kDirectoryTree | Footprint::kFreesObjects);
+  }
+  static void fields(auto& codec, auto& op) {
+    codec(op.parent, op.name, op.newParent, op.newName, op.noReplace, op.exchange, op.holders);
+    codec.since(7, op.whiteout, op.newInode);
+  }
+};
+
 struct LinkOp {
   InodeId inode, parent;
   std::string name;
+
+  static constexpr uint8_t kNumber = 1;
+  static constexpr std::string_view kName = "link";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kGrows; }
+  Footprint footprint() const {
+    return Footprint::ofLink(
+        inode, {parent, name, TouchedEntry::Old::kUntouched, TouchedEntry::New::kResult});
+  }
+  static void fields(auto& codec, auto& op) { codec(op.inode, op.parent, op.name); }
 };
 
 // Which fields of SetAttrOp are meant; the values are wire format.
@@ -83,16 +205,62 @@ struct SetAttrOp {
   uint32_t flags = 0;
   uint64_t keepBytes = 0;  // of the file, when the objects are cut; at most sizeBytes
   uint32_t project = 0;
+
+  bool sets(uint32_t anyOf) const { return (mask & anyOf) != 0; }
+
+  static constexpr uint8_t kNumber = 5;
+  static constexpr std::string_view kName = "setattr";
+  FeatureLevel featureLevel() const { return sets(kAddMarks | kRemoveMarks) ? kLevelSnapshots : 0; }
+  Growth growth() const { return Growth::kNone; }
+  Footprint footprint() const {
+    return Footprint::ofAttributes(inode)
+        .with(Footprint::kSize, sets(kSetSize | kGrowSize))
+        .with(Footprint::kMtime, sets(kSetMtime | kSetMtimeNow))
+        .with(Footprint::kPermissions, sets(kSetMode))
+        .with(Footprint::kOwner, sets(kSetUid | kSetGid))
+        .with(Footprint::kFlags, sets(kSetFlags))
+        .with(Footprint::kProjectOrMarks, sets(kSetProject | kAddMarks | kRemoveMarks));
+  }
+  static void fields(auto& codec, auto& op) {
+    codec(op.inode, op.mask, op.mode, op.uid, op.gid, op.sizeBytes, op.atime, op.mtime, op.flags,
+          op.keepBytes);
+    codec.since(7, op.project);
+  }
 };
 
 struct SetXattrOp {
   InodeId inode;
   std::string name, value;
   bool create = false, replace = false;  // XATTR_CREATE, XATTR_REPLACE
+
+  static constexpr uint8_t kNumber = 6;
+  static constexpr std::string_view kName = "setxattr";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kGrows; }
+  Footprint footprint() const {
+    return Footprint::ofAttributes(inode)
+        .with(Footprint::kPermissions, name == kAccessAclXattr)
+        .with(Footprint::kLayout, name == kLayoutXattr);
+  }
+  static void fields(auto& codec, auto& op) {
+    codec(op.inode, op.name, op.value, op.create, op.replace);
+  }
 };
+
 struct RemoveXattrOp {
   InodeId inode;
   std::string name;
+
+  static constexpr uint8_t kNumber = 7;
+  static constexpr std::string_view kName = "removexattr";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kNone; }
+  Footprint footprint() const {
+    return Footprint::ofAttributes(inode)
+        .with(Footprint::kPermissions, name == kAccessAclXattr)
+        .with(Footprint::kLayoutRemoval, name == kLayoutXattr);
+  }
+  static void fields(auto& codec, auto& op) { codec(op.inode, op.name); }
 };
 
 // A write of that time, under the file's present count of settings, becomes part of what is known of
@@ -109,10 +277,24 @@ struct Accessed {
   InodeId inode;
   Time time;
   uint64_t settings = 0;
+
+  static void fields(auto& codec, auto& part) { codec(part.inode, part.time, part.settings); }
 };
+
 inline constexpr size_t kAccessedMax = 1024;
 struct AccessedOp {
   std::vector<Accessed> files;  // at most kAccessedMax
+
+  static constexpr uint8_t kNumber = 23;
+  static constexpr std::string_view kName = "accessed";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const {
+    for (const auto& file : files)
+      if (file.time != Time{}) return Growth::kFromLevelScale;
+    return Growth::kNone;  // it only waits for earlier commands, and must not fail
+  }
+  Footprint footprint() const { return Footprint::ofAccessTimes(files); }
+  static void fields(auto& codec, auto& op) { codec(op.files); }
 };
 
 // Data of a file that is on its MDT (striping::bytesOnMdt). Size and times follow.
@@ -122,6 +304,15 @@ struct WriteOp {
   std::string data;
   bool killPrivileges = false;
   bool atEnd = false;  // an append: EIO if the file ends elsewhere
+
+  static constexpr uint8_t kNumber = 34;
+  static constexpr std::string_view kName = "write";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kGrows; }
+  Footprint footprint() const { return Footprint::ofWrite(inode); }
+  static void fields(auto& codec, auto& op) {
+    codec(op.inode, op.offsetBytes, op.data, op.killPrivileges, op.atEnd);
+  }
 };
 
 // What a writer knows; never shrinks the file.
@@ -137,6 +328,29 @@ struct ReportOp {
   bool overtaken = false;  // some of it was written under an older count
   // Of the layout that `exists` refers to; 0: unknown. The leader checks it, and does not log it.
   uint32_t generation = 0;
+
+  static constexpr uint8_t kNumber = 9;
+  static constexpr std::string_view kName = "report";
+  FeatureLevel featureLevel() const { return 0; }
+  Growth growth() const { return Growth::kNone; }
+  Footprint footprint() const { return Footprint::ofWrite(inode); }
+  static void fields(auto& codec, auto& op) {
+    codec(op.inode, op.sizeBytes, op.usedBytes, op.mtime, op.exists, op.stillWriting,
+          op.killPrivileges, op.settings, op.overtaken);
+  }
 };
+
+template <typename... Others>
+using ClientOperationOr =
+    std::variant<CreateOp, LinkOp, UnlinkOp, RmdirOp, RenameOp, SetAttrOp, SetXattrOp,
+                 RemoveXattrOp, ReportOp, AccessedOp, WriteOp, Others...>;
+using ClientOperation = ClientOperationOr<>;
+
+Footprint footprintOf(const ClientOperation& op);
+
+// For statistics and the audit log, by the index in the variant.
+inline constexpr auto kClientOperationNames = []<typename... Ops>(std::variant<Ops...>*) {
+  return std::array{Ops::kName...};
+}(static_cast<ClientOperation*>(nullptr));
 
 }  // namespace trainfs

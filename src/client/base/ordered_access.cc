@@ -29,8 +29,26 @@ bool OrderedAccess::admitsShared() {
 }
 
 OrderedAccess::Pass OrderedAccess::makePass(bool exclusive) {
-  // The address is never used: a Pass is all about its end.
-  return Pass(this, [self = shared_from_this(), exclusive](void*) { self->leave(exclusive); });
+  return std::make_shared<Access>(Access(shared_from_this(), exclusive));
+}
+
+void Access::reset() {
+  if (const auto order = std::exchange(order_, nullptr)) order->leave(exclusive_);
+}
+
+bool OrderedAccess::Awaiter::await_suspend(std::coroutine_handle<> coroutine) {
+  auto order = order_.shared_from_this();  // another thread may end the coroutine after the unlock
+  std::lock_guard lock(order->mutex_);
+  if (order->waiting_.empty() && order->admit(exclusive_)) {
+    access_ = Access(std::move(order), exclusive_);
+    return false;
+  }
+  auto resume = [this, coroutine](Pass pass) {
+    access_ = std::move(*pass);
+    coroutine.resume();
+  };
+  order->waiting_.push_back({exclusive_, owner_, resume, coroutine});
+  return true;
 }
 
 void OrderedAccess::enter(bool exclusive, Operation operation, const void* owner) {
@@ -58,17 +76,18 @@ void OrderedAccess::leave(bool exclusive) {
 }
 
 void OrderedAccess::withdraw(const void* owner) {
-  Operation withdrawn;  // ends without the lock: with it goes what it holds
+  Waiting withdrawn{};  // ends without the lock: with it goes what it holds
   std::vector<Waiting> next;
   {
     std::lock_guard lock(mutex_);
     auto found = std::ranges::find(waiting_, owner, &Waiting::owner);
     if (found == waiting_.end()) return;
-    withdrawn = std::move(found->operation);
+    withdrawn = std::move(*found);
     waiting_.erase(found);
     next = takeNext();
   }
   run(std::move(next));
+  if (withdrawn.coroutine) withdrawn.coroutine.resume();
 }
 
 std::vector<OrderedAccess::Waiting> OrderedAccess::takeNext() {
@@ -84,7 +103,7 @@ void OrderedAccess::run(std::vector<Waiting> next) {
   if (next.empty()) return;
   std::deque<std::function<void()>> mine;
   auto& line = letGo != nullptr ? *letGo : mine;
-  for (auto& [exclusive, owner, operation] : next)
+  for (auto& [exclusive, owner, operation, coroutine] : next)
     line.push_back([pass = makePass(exclusive), operation = std::move(operation)]() mutable {
       operation(std::move(pass));
     });

@@ -7,8 +7,7 @@
 namespace trainfs::client {
 
 Places::Place Places::makePlace() {
-  // The address is never used: a Place is all about its end.
-  return Place(this, [self = shared_from_this()](void*) { self->giveBack(); });
+  return onRelease([self = shared_from_this()] { self->giveBack(); });
 }
 
 bool Places::takeBelow(uint32_t limit, uint32_t& taken) {

@@ -17,7 +17,14 @@ class Places : public std::enable_shared_from_this<Places> {
   // How long all may be taken, and none be given back, before others are refused.
   static constexpr std::chrono::milliseconds kPatience{1000};
 
-  using Place = std::shared_ptr<void>;  // given back with its last reference
+  struct Slot {};
+  using Place = std::shared_ptr<const Slot>;  // given back with its last reference
+  // A place under any limit. It is not null.
+  template <typename GiveBack>
+  static Place onRelease(GiveBack giveBack) {
+    static constexpr Slot kSlot;
+    return {&kSlot, [giveBack = std::move(giveBack)](const Slot*) { giveBack(); }};
+  }
 
   Places(uint32_t most, std::chrono::milliseconds patience = kPatience)
       : most_(most), patience_(patience) {}

@@ -9,11 +9,16 @@ const std::array<std::string_view, kRequestKinds> kRequestNames = {
     "readdirplus", "releasedir", "getxattr", "setxattr", "listxattr", "removexattr", "statfs",
     "getlk",       "setlk",      "flock",    "other"};
 
-const std::array<std::string_view, kMdsCallKinds> kMdsCallNames = {
-    "create",      "link",    "unlink",      "rmdir",    "rename", "setattr",  "setxattr",
-    "removexattr", "report",  "accessed",    "write",    "lookup", "getattr",  "readdir",
-    "open",        "release", "instantiate", "readlink", "read",   "getxattr", "listxattr",
-    "statfs",      "lock",    "unlock",      "testLock", "hold",   "batch",    "other"};
+constinit const std::array<std::string_view, kMdsCallKinds> kMdsCallNames = [] {
+  constexpr std::array kOthers = {"lookup",      "getattr",  "readdir", "open",     "release",
+                                  "instantiate", "readlink", "read",    "getxattr", "listxattr",
+                                  "statfs",      "lock",     "unlock",  "testLock", "hold",
+                                  "batch",       "other"};
+  static_assert(kClientOperationNames.size() + kOthers.size() == kMdsCallKinds);
+  std::array<std::string_view, kMdsCallKinds> names{};
+  std::ranges::copy(kOthers, std::ranges::copy(kClientOperationNames, names.begin()).out);
+  return names;
+}();
 
 std::string Statistics::text() const {
   auto bytes = [this](RequestKind kind) -> uint64_t {

@@ -13,6 +13,7 @@
 #include "client/base/ost_usage.h"
 #include "trainfs/base/timer.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/changes.h"
 
 namespace trainfs::client {
 
@@ -56,20 +57,11 @@ extern const std::array<std::string_view, kRequestKinds> kRequestNames;
 
 // Kinds of calls to the MDS; kMdsCallNames has their names.
 enum class MdsCallKind : uint8_t {
-  // Changes, in the order of Operation.
-  kCreate,
-  kLink,
-  kUnlink,
-  kRmdir,
-  kRename,
-  kSetattr,
-  kSetxattr,
-  kRemovexattr,
-  kReport,
-  kAccessed,
-  kWrite,
+  // A change has its index in ClientOperation.
+  kAccessed = std::ranges::find(kClientOperationNames, AccessedOp::kName) -
+              kClientOperationNames.begin(),
   // Questions.
-  kLookup,
+  kLookup = kClientOperationNames.size(),
   kGetattr,
   kReaddir,
   kOpen,

@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "client/base/waiter.h"
 #include "client/base/write_buffers.h"
 #include "client/oss/data_client.h"
 
@@ -39,7 +40,7 @@ struct HeldWrite {
   bool isGranted = false;
   bool createsObject = false;  // the layout lists the object only after the reply
   uint64_t chargedBytes = 0;                          // to the space grant
-  std::vector<std::shared_ptr<void>> awaitedBy = {};  // each goes on with its last reference
+  std::vector<Waiter> awaitedBy = {};  // each goes on with its last reference
   Recorded<ChangeRecord> record = {};                 // ends before the buffer is used again
 };
 

@@ -12,10 +12,12 @@
 namespace trainfs::client {
 
 class LayoutGuard {
+  struct Admitted;
+
  public:
   // Held from the planning of a change until its result is recorded in the inode. It must not be
   // released under the inode's mutex.
-  using Ticket = std::shared_ptr<void>;
+  using Ticket = std::shared_ptr<const Admitted>;
 
   // Null: the MDS has to confirm the layout first.
   Ticket admit() {

@@ -15,16 +15,10 @@
 #include <utility>
 #include <vector>
 
+#include "client/base/waiter.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
-
-// Runs a function when its last reference goes.
-using Waiter = std::shared_ptr<void>;
-template <typename Next>
-Waiter makeWaiter(Next next) {
-  return {nullptr, [next = std::move(next)](void*) mutable { next(); }};
-}
 
 class PendingWrites {
  public:
@@ -66,6 +60,15 @@ class PendingWrites {
   void afterWriteBacks(Stage stage, Next next) {
     if (isIdle()) return next();
     holdForWriteBacks(stage, makeWaiter(std::move(next)));
+  }
+  // The same two for co_await.
+  auto beforeRead(FileRange range, bool fillsPages) {
+    return untilReleased([=, this](const Waiter& start) { beforeRead(range, fillsPages, start); },
+                         isIdle());
+  }
+  auto afterWriteBacks(Stage stage) {
+    return untilReleased([=, this](const Waiter& next) { holdForWriteBacks(stage, next); },
+                         isIdle());
   }
 
  private:

@@ -45,22 +45,6 @@ uint16_t mdtOf(const BatchedChange& change) {
   return (change.kind == Kind::kReturnHold ? change.directory : change.inode).birthMdt();
 }
 
-void encodeChange(const BatchedChange& change, rpc::BatchedChange::Builder out) {
-  out.setKind(static_cast<rpc::BatchedChange::Kind>(change.kind));
-  out.setDirectory(change.directory.value);
-  out.setInode(change.inode.value);
-  if (change.kind == Kind::kReport) encodeReport(change.report, out.initReport());
-  if (!change.isMutation()) return;
-  if (change.kind == Kind::kSetAttr) encodeSetAttr(change.attributes, out.initAttributes());
-  if (change.kind == Kind::kSymlink) out.setTarget(kj::StringPtr(change.target.c_str()).asBytes());
-  out.setName({change.name.c_str(), change.name.size()});
-  out.setUid(change.uid);
-  out.setGid(change.gid);
-  encodeTime(change.time, out.initTime());
-  out.setPermissions(change.permissions);
-  out.setWriting(change.writing);
-}
-
 }  // namespace
 
 // Urgent, because other clients and recalls wait for batches. The ordinary slots may all be taken
@@ -89,7 +73,7 @@ class BatchQueue::Call final : public MdsCall {
     request.setSequence(id.sequence);
     auto list = request.initChanges(batch_.changes.size());
     for (uint32_t i = 0; const auto& change : batch_.changes) {
-      encodeChange(change, list[i++]);
+      wire::encodeChange(change, list[i++]);
       noteCached(change, leases);
     }
     const auto sentAt = Clock::now();

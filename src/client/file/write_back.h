@@ -61,6 +61,10 @@ class WriteBack {
     if (isEmpty()) return next();
     flushFor(inode, makeWaiter(std::move(next)));
   }
+  // The same for co_await.
+  auto flush(const InodePtr& inode) {
+    return untilReleased([this, &inode](const Waiter& next) { flushFor(inode, next); }, isEmpty());
+  }
   // A flush would wait for an OST that is down.
   bool isStuck(Inode& inode) const;
   bool isEmpty() const { return held_ == 0; }

@@ -29,12 +29,10 @@ void HeldLeases::note(const DirPage& page) {
 }
 
 void HeldLeases::note(const Outcome& outcome, const Operation& op) {
-  auto holdParents = [&](const auto& change) {
-    if constexpr (requires { change.parent; }) hold(delegations_, change.parent);
-    if constexpr (requires { change.newParent; }) hold(delegations_, change.newParent);
-  };
+  const Footprint footprint = footprintOf(op);
   if (std::holds_alternative<RmdirOp>(op)) delegations_.erase(outcome.removed);
-  if (outcome.keepName) std::visit(holdParents, op);
+  if (outcome.keepName)
+    for (const auto& entry : footprint.entries()) hold(delegations_, entry.directory);
   if (outcome.node) note(*outcome.node);
   if (outcome.node && outcome.keepNames) hold(delegations_, outcome.node->attributes.inode);
   if (outcome.exchanged) note(*outcome.exchanged);
@@ -44,9 +42,8 @@ void HeldLeases::note(const Outcome& outcome, const Operation& op) {
 // An inode that loses a name leaves that directory's delegation, and nobody recalls it from the
 // client that does so. By which one it is kept from then on, only the answer says.
 void HeldLeases::noteUnanswered(const Operation& op) {
-  if (std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RmdirOp>(op) ||
-      std::holds_alternative<RenameOp>(op))
-    missed_ = now_;
+  const Footprint footprint = footprintOf(op);
+  if (std::ranges::any_of(footprint.entries(), &TouchedEntry::losesInode)) missed_ = now_;
 }
 
 void HeldLeases::hold(Leases& leases, InodeId of, InodeId kept) {

@@ -76,9 +76,9 @@ class KjMdsClient final : public MdsClient {
       return router_.send({std::move(identity), std::move(op)}, urgent, std::move(answer));
     if (auto* report = std::get_if<ReportOp>(&op); report && dirops_->report(*report, answer))
       return;
-    auto inodes = inodesOf(op);
-    auto* rename = std::get_if<RenameOp>(&op);
-    if (std::holds_alternative<LinkOp>(op) || (rename && rename->parent != rename->newParent))
+    const Footprint footprint = footprintOf(op);
+    auto inodes = footprint.inodes();
+    if (footprint.hasAny(Footprint::kLinkCount) || footprint.directories().size() > 1)
       for (auto inode : inodes) dirops_->expose(inode);
     dirops_->queue().afterInodes(std::move(inodes),
                                  [this, change = Change{std::move(identity), std::move(op)}, urgent,

@@ -119,44 +119,11 @@ struct OpenFile {
   bool executing = false;
 };
 
-// ---- mutations: what Session.execute carries (the others: protocol/changes.h) ----
+// ---- mutations: what Session.execute carries (protocol/changes.h) ----
 
-enum class Opening : uint8_t { kNot, kReading, kWriting };
-
-inline constexpr uint16_t kAnyMdt = 0xffff;
-
-struct CreateOp {
-  InodeId parent;
-  std::string name;
-  uint32_t mode = 0, umask = 0;  // as asked for; whether the umask counts is the MDS's to say
-  uint64_t device = 0;
-  std::string target;      // symlink
-  uint16_t mdt = kAnyMdt;  // that is to have the directory
-  Opening opening = Opening::kNot;
-  bool unnamed = false, linkable = false;  // O_TMPFILE; without O_EXCL
-};
-struct UnlinkOp {
-  InodeId parent;
-  std::string name;
-  std::vector<InodeId> keepOpen;
-};
-struct RmdirOp {
-  InodeId parent;
-  std::string name;
-  std::vector<InodeId> keepOpen;
-  InodeId meant;  // ESTALE if the name leads elsewhere; kNoInode: whichever it is
-};
-struct RenameOp {
-  InodeId parent;
-  std::string name;
-  InodeId newParent;
-  std::string newName;
-  bool noReplace = false, exchange = false, whiteout = false;
-  std::vector<InodeId> keepOpen;
-  InodeId meant;  // by the new name, as RmdirOp's
-};
-using Operation = std::variant<CreateOp, LinkOp, UnlinkOp, RmdirOp, RenameOp, SetAttrOp, SetXattrOp,
-                               RemoveXattrOp, ReportOp, AccessedOp, WriteOp>;
+using Operation = ClientOperation;
+using trainfs::CreateOp, trainfs::UnlinkOp, trainfs::RmdirOp, trainfs::RenameOp;
+using trainfs::kAnyMdt, trainfs::Opening;
 
 struct Outcome {
   std::optional<Node> node;            // the inode concerned, where there still is one

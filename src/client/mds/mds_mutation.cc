@@ -7,39 +7,22 @@ namespace trainfs::client {
 
 namespace {
 
-struct PlaceOf {
-  Place operator()(const AccessedOp& op) { return {op.files.front().inode}; }  // all of one MDT
-  Place operator()(const auto& op) {
-    if constexpr (requires { op.parent; })
-      return {op.parent, op.name};
-    else
-      return {op.inode};
-  }
-};
-
 MdsCallKind kindOf(const Operation& op) {
-  static_assert(std::variant_size_v<Operation> == static_cast<size_t>(MdsCallKind::kLookup));
   return static_cast<MdsCallKind>(op.index());
 }
 
 }  // namespace
 
 std::vector<InodeId> inodesOf(const Operation& operation) {
-  std::vector<InodeId> inodes;
-  std::visit(
-      [&](auto& op) {
-        if constexpr (requires { op.inode; }) inodes.push_back(op.inode);
-        if constexpr (requires { op.parent; }) inodes.push_back(op.parent);
-        if constexpr (requires { op.newParent; }) inodes.push_back(op.newParent);
-        if constexpr (requires { op.files; })
-          for (auto& file : op.files) inodes.push_back(file.inode);
-      },
-      operation);
-  return inodes;
+  return footprintOf(operation).inodes();
 }
 
 Place placeOf(const Operation& op) {
-  return std::visit(PlaceOf{}, op);
+  const Footprint footprint = footprintOf(op);
+  if (const auto entries = footprint.entries(); !entries.empty())
+    return {entries.front().directory, entries.front().name()};
+  if (footprint.namesInode()) return {footprint.inode()};
+  return {footprint.inodes().front()};  // all of one MDT
 }
 
 Mutation::Mutation(Change change, Answered answer)
@@ -57,7 +40,7 @@ kj::Promise<void> Mutation::send(rpc::Session::Client& session, HeldLeases& leas
   request.setSlot(slot.number());
   request.setSequence(sequence);
   encodeIdentity(change_.identity, request.initIdentity());
-  encodeOperation(change_.op, request.initOp());
+  wire::encodeOperation(change_.op, request.initOp());
   bool resent = std::exchange(sent_, true);
   auto unanswered = kj::defer([&] { leases.noteUnanswered(change_.op); });
   auto response = co_await request.send();

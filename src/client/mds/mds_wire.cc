@@ -12,15 +12,6 @@
 
 namespace trainfs::client {
 
-Time decodeTime(rpc::Time::Reader reader) {
-  return {reader.getSeconds(), reader.getNanoseconds()};
-}
-
-void encodeTime(Time time, rpc::Time::Builder builder) {
-  builder.setSeconds(time.seconds);
-  builder.setNanoseconds(time.nanoseconds);
-}
-
 namespace {
 
 Attributes decodeAttributes(rpc::Attributes::Reader reader) {
@@ -44,135 +35,7 @@ Attributes decodeAttributes(rpc::Attributes::Reader reader) {
           .project = reader.getProject()};
 }
 
-capnp::Data::Reader toData(const std::string& bytes) {
-  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
-}
-
-// Text readers are terminated, and a name of the kernel or of this program never holds a NUL.
-capnp::Text::Reader toText(const std::string& text) {
-  return {text.c_str(), text.size()};
-}
-
-void encodeKept(const std::vector<InodeId>& kept, capnp::List<uint64_t>::Builder builder) {
-  for (uint32_t i = 0; i < kept.size(); ++i) builder.set(i, kept[i].value);
-}
-
-void encodeUnlink(const std::string& name, InodeId parent, const std::vector<InodeId>& keepOpen,
-                  rpc::Unlink::Builder builder) {
-  builder.setParent(parent.value);
-  builder.setName(toText(name));
-  encodeKept(keepOpen, builder.initKeepOpen(keepOpen.size()));
-}
-
-struct OperationEncoder {
-  rpc::Operation::Builder to;
-
-  void operator()(const CreateOp& op) {
-    auto builder = to.initCreate();
-    builder.setParent(op.parent.value);
-    builder.setName(toText(op.name));
-    builder.setMode(op.mode);
-    builder.setUmask(op.umask);
-    builder.setDevice(op.device);
-    builder.setTarget(toData(op.target));
-    builder.setExclusive(true);  // see createFile in fuse_file.cc
-    builder.setWriting(op.opening == Opening::kWriting);
-    builder.setOpening(op.opening == Opening::kReading);
-    builder.setUnnamed(op.unnamed);
-    builder.setLinkable(op.linkable);
-    builder.setMdt(op.mdt);
-  }
-  void operator()(const LinkOp& op) {
-    auto builder = to.initLink();
-    builder.setInode(op.inode.value);
-    builder.setParent(op.parent.value);
-    builder.setName(toText(op.name));
-  }
-  void operator()(const UnlinkOp& op) {
-    encodeUnlink(op.name, op.parent, op.keepOpen, to.initUnlink());
-  }
-  void operator()(const RmdirOp& op) {
-    auto builder = to.initRmdir();
-    encodeUnlink(op.name, op.parent, op.keepOpen, builder);
-    builder.setMeant(op.meant.value);
-  }
-  void operator()(const RenameOp& op) {
-    auto builder = to.initRename();
-    builder.setParent(op.parent.value);
-    builder.setName(toText(op.name));
-    builder.setNewParent(op.newParent.value);
-    builder.setNewName(toText(op.newName));
-    builder.setNoReplace(op.noReplace);
-    builder.setExchange(op.exchange);
-    builder.setWhiteout(op.whiteout);
-    builder.setMeant(op.meant.value);
-    encodeKept(op.keepOpen, builder.initKeepOpen(op.keepOpen.size()));
-  }
-  void operator()(const SetAttrOp& op) { encodeSetAttr(op, to.initSetattr()); }
-  void operator()(const SetXattrOp& op) {
-    auto builder = to.initSetxattr();
-    builder.setInode(op.inode.value);
-    builder.setName(toText(op.name));
-    builder.setValue(toData(op.value));
-    builder.setCreate(op.create);
-    builder.setReplace(op.replace);
-  }
-  void operator()(const RemoveXattrOp& op) {
-    auto builder = to.initRemovexattr();
-    builder.setInode(op.inode.value);
-    builder.setName(toText(op.name));
-  }
-  void operator()(const ReportOp& op) { encodeReport(op, to.initReport()); }
-  void operator()(const WriteOp& op) {
-    auto builder = to.initWrite();
-    builder.setInode(op.inode.value);
-    builder.setOffsetBytes(op.offsetBytes);
-    builder.setData(toData(op.data));
-    builder.setKillPrivileges(op.killPrivileges);
-    builder.setAtEnd(op.atEnd);
-  }
-  void operator()(const AccessedOp& op) {
-    auto builder = to.initAccessed(op.files.size());
-    for (uint32_t i = 0; i < op.files.size(); ++i) {
-      builder[i].setInode(op.files[i].inode.value);
-      encodeTime(op.files[i].time, builder[i].initTime());
-      builder[i].setSettings(op.files[i].settings);
-    }
-  }
-};
-
 }  // namespace
-
-void encodeSetAttr(const SetAttrOp& op, rpc::SetAttr::Builder builder) {
-  builder.setInode(op.inode.value);
-  builder.setMask(op.mask);
-  builder.setMode(op.mode);
-  builder.setUid(op.uid);
-  builder.setGid(op.gid);
-  builder.setSizeBytes(op.sizeBytes);
-  encodeTime(op.atime, builder.initAtime());
-  encodeTime(op.mtime, builder.initMtime());
-  builder.setFlags(op.flags);
-  builder.setKeepBytes(op.keepBytes);
-  builder.setProject(op.project);
-}
-
-void encodeReport(const ReportOp& op, rpc::Report::Builder builder) {
-  builder.setInode(op.inode.value);
-  builder.setSizeBytes(op.sizeBytes);
-  builder.setUsedBytes(op.usedBytes);
-  encodeTime(op.mtime, builder.initMtime());
-  auto exists = builder.initExists(op.exists.size());
-  for (uint32_t i = 0; i < op.exists.size(); ++i) {
-    exists[i].setComponent(op.exists[i].first);
-    exists[i].setStripe(op.exists[i].second);
-  }
-  builder.setStillWriting(op.stillWriting);
-  builder.setKillPrivileges(op.killPrivileges);
-  builder.setSettings(op.settings);
-  builder.setOvertaken(op.overtaken);
-  builder.setGeneration(op.generation);
-}
 
 std::string toString(capnp::Text::Reader text) {
   return {text.begin(), text.size()};
@@ -322,10 +185,6 @@ void encodeIdentity(const Identity& identity, rpc::Identity::Builder builder) {
   builder.setGid(identity.gid);
   auto groups = builder.initGroups(identity.groups.size());
   for (uint32_t i = 0; i < identity.groups.size(); ++i) groups.set(i, identity.groups[i]);
-}
-
-void encodeOperation(const Operation& op, rpc::Operation::Builder builder) {
-  std::visit(OperationEncoder{builder}, op);
 }
 
 void encodeLocks(const std::vector<FileLock>& locks, capnp::List<rpc::FileLock>::Builder builder) {

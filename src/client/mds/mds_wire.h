@@ -9,6 +9,7 @@
 #include "client/mds/mds_client.h"
 #include "mds.capnp.h"
 #include "protocol/lock_wire.h"
+#include "protocol/operation_wire.h"
 #include "trainfs/protocol/cluster_map.h"
 
 namespace trainfs::client {
@@ -16,7 +17,7 @@ namespace trainfs::client {
 std::string toString(capnp::Text::Reader text);
 std::string toString(capnp::Data::Reader data);
 std::shared_ptr<const Layout> sharedLayout(std::string record);  // null: it is corrupt
-Time decodeTime(rpc::Time::Reader reader);
+using wire::decodeTime;
 Node decodeNode(rpc::Node::Reader reader);
 // Of an answer without an error, or with ENOENT.
 LookedUp decodeLookedUp(rpc::Session::LookupResults::Reader reader, InodeId directory);
@@ -30,11 +31,7 @@ std::vector<InodeId> decodeInodes(capnp::List<uint64_t>::Reader inodes);
 FsStats decodeStats(rpc::FsStats::Reader reader);
 Outcome decodeOutcome(rpc::Reply::Reader reader);
 
-void encodeTime(Time time, rpc::Time::Builder builder);
 void encodeIdentity(const Identity& identity, rpc::Identity::Builder builder);
-void encodeSetAttr(const SetAttrOp& op, rpc::SetAttr::Builder builder);
-void encodeReport(const ReportOp& op, rpc::Report::Builder builder);
-void encodeOperation(const Operation& op, rpc::Operation::Builder builder);
 void encodeLocks(const std::vector<FileLock>& locks, capnp::List<rpc::FileLock>::Builder builder);
 FileLock requireLock(rpc::FileLock::Reader reader);
 void encodeOpens(const std::vector<OpenFile>& opens, capnp::List<rpc::OpenFile>::Builder builder,

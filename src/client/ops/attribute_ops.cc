@@ -62,9 +62,10 @@ void retryWhenOstsAreUp(const AttributeChangePtr& change) {
 }
 
 void startChange(const AttributeChangePtr& change) {
-  startMutation(change->call, {subjectOf(change->op)}, [change](const Result<InDoubt>& started) {
+  spawn(InDoubt::begin(change->call, {subjectOf(change->op)}), [change](Result<InDoubt> started) {
     if (!started) return change->answer(started.error());
-    auto replied = [change, inDoubt = *started](const Result<Inodes::Taken>& taken) {
+    const auto inDoubt = std::make_shared<InDoubt>(*std::move(started));
+    auto replied = [change, inDoubt](const Result<Inodes::Taken>& taken) {
       if (taken.errnoOrZero() == EHOSTDOWN) return retryWhenOstsAreUp(change);
       if (taken.errnoOrZero() == kFileIsReleased)
         return repeatAfterRestore(change->call, change->inode, nullptr, change->answer,
@@ -151,21 +152,20 @@ void getAcl(const CallPtr& call, const InodePtr& inode, AclBits which, std::stri
 
 // Changing an xattr also changes the ctime, and may change the layout or the mode. Holds `pass`
 // until the reply. Runs `retry`, if set, when the MDS needs a recall acknowledged first.
-void changeXattr(const CallPtr& call, InodeId id, Identity identity, Operation op,
-                 Answer<Done> answer, Pass pass = nullptr, std::function<void()> retry = nullptr) {
+Task<> changeXattr(CallPtr call, InodeId id, Identity identity, Operation op, Answer<Done> answer,
+                   Pass pass = nullptr, std::function<void()> retry = nullptr) {
   auto& client = call->client();
-  auto replied = [&client, inode = client.inodes().obtain(id), askedAt = client.inodes().now(),
-                  pass = std::move(pass), retry = std::move(retry),
-                  answer = std::move(answer)](Result<Outcome> outcome) {
-    if (retry && outcome.errnoOrZero() == EINPROGRESS) return client.recalls().afterAll(retry);
-    if (outcome && outcome->node)
-      client.inodes().takeChange(*inode, *outcome->node, askedAt);
-    else
-      client.inodes().forgetState(inode->id);  // A mutation that failed may have taken effect.
-    if (!outcome) return answer(outcome.error());
-    answer(Done{});
-  };
-  execute(call, std::move(identity), std::move(op), std::move(replied));
+  const auto inode = client.inodes().obtain(id);
+  const Instant askedAt = client.inodes().now();
+  Mutation mutation(call);
+  const auto outcome = co_await mutation.execute(std::move(identity), std::move(op));
+  if (retry && outcome.errnoOrZero() == EINPROGRESS) co_return client.recalls().afterAll(retry);
+  if (outcome && outcome->node)
+    client.inodes().takeChange(*inode, *outcome->node, askedAt);
+  else
+    client.inodes().forgetState(inode->id);  // A mutation that failed may have taken effect.
+  if (!outcome) co_return answer(outcome.error());
+  answer(Done{});
 }
 
 // The MDS replaces the layout only of a file without data, and destroys the old objects. So it has
@@ -175,8 +175,8 @@ void setLayout(const CallPtr& call, const SetXattrOp& op, const Answer<Done>& an
   auto inode = client.inodes().obtain(op.inode);
   client.files().reports().exclusivelyReported(inode, [=](Status reported, Pass pass) {
     if (!reported) return answer(reported);
-    changeXattr(call, op.inode, call->identity(), op, answer, std::move(pass),
-                [=] { setLayout(call, op, answer); });
+    spawn(changeXattr(call, op.inode, call->identity(), op, answer, std::move(pass),
+                      [=] { setLayout(call, op, answer); }));
   });
 }
 
@@ -262,7 +262,7 @@ void setXattr(const CallPtr& call, SetXattrOp op, Answer<Done> answer) {
   const bool setsAccessAcl = op.name == kAccessAclXattr && !op.create && !op.replace;
   const auto chmod = setsAccessAcl ? chmodFor(*inode, op.value) : std::nullopt;
   auto send = [call, identity = std::move(identity), op = std::move(op), answer] {
-    changeXattr(call, op.inode, identity, op, answer);
+    spawn(changeXattr(call, op.inode, identity, op, answer));
   };
   if (!chmod) return send();
   auto changed = [answer = std::move(answer)](const Result<Inodes::Taken>& taken) {
@@ -276,7 +276,7 @@ void removeXattr(const CallPtr& call, RemoveXattrOp op, Answer<Done> answer) {
   if (op.name == kDefaultAclXattr &&
       hasNoDefaultAclToRemove(call, *call->client().inodes().obtain(id)))
     return answer(Done{});
-  changeXattr(call, id, call->identity(), std::move(op), std::move(answer));
+  spawn(changeXattr(call, id, call->identity(), std::move(op), std::move(answer)));
 }
 
 void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>> answer) {

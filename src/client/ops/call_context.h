@@ -59,7 +59,9 @@ class CallContext {
   // Holds a file open for the rest of that last attempt.
   virtual void holdOpen(const InodePtr& inode, const Answer<Done>& answer) { answer(Done{}); }
   // The call is about to wait for a restore, and holds the result meanwhile. Null: too many wait.
-  virtual std::shared_ptr<void> admitRestoreWait() { return std::make_shared<bool>(); }
+  virtual Places::Place admitRestoreWait() {
+    return Places::onRelease([] {});
+  }
 
  private:
   Client& client_;

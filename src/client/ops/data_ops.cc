@@ -20,7 +20,7 @@ namespace trainfs::client::ops {
 
 namespace {
 
-// Ends a write's entry in PendingWrites, also if the write is withdrawn and never answers.
+// Ends a write's entry in PendingWrites, also if the write is withdrawn or never sent.
 class PendingWrite {
  public:
   PendingWrite(InodePtr inode, FileRange range, bool shields, const Waiter& start)
@@ -55,152 +55,169 @@ ReadAhead::Reader readerOf(const ReadRequest& request) {
   return request.fillsPageCache ? ReadAhead::Reader::kCached : ReadAhead::Reader::kUncached;
 }
 
-struct HandleRead {
-  CallPtr call;
-  InodePtr inode;
-  uint32_t failedChecksAtOpen = 0;
-  ReadRequest request;
-  Answer<ReadAhead::Parts> answer;
-
-  FileRange range() const { return {request.offsetBytes, request.buffer.size()}; }
-  bool hasFailed() const { return inode->failedChecks != failedChecksAtOpen; }
-  EarlyReads& earlyReads() const { return call->client().files().earlyReads(); }
-};
-using HandleReadPtr = std::shared_ptr<const HandleRead>;
-
-void readOrRestore(const HandleReadPtr& read);
-
-void deliverRead(const HandleRead& read, ReadAhead::Parts parts, bool dropsPages) {
-  if (read.hasFailed()) return read.answer(Errno(EIO));
-  auto& client = read.call->client();
-  if (dropsPages) client.upperCache().invalidatePagesLater(read.inode->id);
-  client.accessTimes().read(read.inode, read.request.flags);
-  read.answer(parts);
+auto readThroughCaches(Client& client, const InodePtr& inode, const ReadRequest& request) {
+  return awaitInsideCallback<Result<ReadAhead::Parts>>([&client, inode, request](auto done) {
+    const auto reader = readerOf(request);
+    client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(done),
+                            request.transfer, request.retain);
+    if (reader == ReadAhead::Reader::kCached)
+      client.openAhead().read(*inode, request.buffer.size());
+  });
 }
 
-// Runs `next` a moment later, or when the running check of the file's early reads has ended.
-void afterCheck(const HandleReadPtr& read, std::function<void()> next) {
-  constexpr std::chrono::milliseconds kInterval{5};
-  read->call->client().alarms().after(kInterval, [read, next = std::move(next)] {
-    if (read->call->hasGivenUp()) return read->answer(Errno(EINTR));
-    if (read->earlyReads().isChecking(*read->inode)) return afterCheck(read, next);
-    next();
-  });
+// Ends a moment later, or when the running check of the file's early reads has ended.
+Task<Status> awaitCheck(CallContext& call, Inode& inode) {
+  static constexpr std::chrono::milliseconds kInterval{5};
+  auto& client = call.client();
+  do {
+    co_await awaitCallback(
+        [&client](auto done) { client.alarms().after(kInterval, std::move(done)); });
+    if (call.hasGivenUp()) co_return Errno(EINTR);
+  } while (client.files().earlyReads().isChecking(inode));
+  co_return Done{};
 }
 
 // An error waits for a running check, so that a program that opens the file again has a good
 // handle.
-void readAfterRestore(const HandleReadPtr& read, std::optional<uint64_t> offsetBytes) {
-  auto next = [read](Status restored) {
-    if (restored) return readOrRestore(read);
-    if (restored.error() != Errno(EIO) || !read->inode->hasUncheckedReads)
-      return read->answer(restored.error());
-    afterCheck(read, [read] { read->answer(Errno(EIO)); });
-  };
-  awaitRestore(read->call, read->inode, read->request.transfer, std::move(next), offsetBytes);
+Task<Status> restoreForRead(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
+                            std::optional<uint64_t> offsetBytes) {
+  const Status restored = co_await awaitRestore(call, inode, transfer, offsetBytes);
+  if (restored.errnoOrZero() != EIO || !inode->hasUncheckedReads) co_return restored;
+  const Status checked = co_await awaitCheck(*call, *inode);
+  co_return checked ? restored : checked;
 }
 
-void readReleased(const HandleReadPtr& read, bool dropsPages) {
-  const auto plan = read->earlyReads().plan(*read->inode, read->range());
-  if (!plan.arrived) return readAfterRestore(read, plan.missingOffsetBytes);
-  auto done = [read, dropsPages](Status status) {
-    if (status.errnoOrZero() == kFileIsReleased) return readAfterRestore(read, std::nullopt);
-    if (!status) return read->answer(status.error());
-    const iovec whole{read->request.buffer.data(), read->request.buffer.size()};
-    deliverRead(*read, {&whole, 1}, dropsPages);
-  };
-  const auto& request = read->request;
-  read->earlyReads().read(
-      {read->inode, plan.arrived, request.offsetBytes, request.buffer, request.transfer},
-      std::move(done));
-}
-
-void finishRead(const HandleReadPtr& read, const Result<ReadAhead::Parts>& parts, bool dropsPages) {
-  if (parts.errnoOrZero() == kFileIsReleased) return readReleased(read, dropsPages);
-  if (!parts) return read->answer(parts);
-  if (!read->inode->hasUncheckedReads) return deliverRead(*read, *parts, dropsPages);
-  // This may be the program's last read, and so the last chance to report wrong bytes.
-  if (read->request.transfer) read->request.transfer->rewind();
-  if (seemsReleased(*read->inode)) return readAfterRestore(read, std::nullopt);
-  afterCheck(read, [read] { readOrRestore(read); });
-}
-
-// A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
-// another client has begun to write the file. That client then has the pages recalled after each
-// write. If that cannot be arranged, the pages are dropped as soon as they have been read: the
-// invalidation waits in the kernel for the reply to the read.
-void readOrRestore(const HandleReadPtr& read) {
-  if (read->hasFailed()) return read->answer(Errno(EIO));
-  auto& client = read->call->client();
-  auto start = [&client, read](Result<bool> mustDropPages) {
-    if (!mustDropPages) return read->answer(mustDropPages.error());
-    auto finish = [read, drop = *mustDropPages](const Result<ReadAhead::Parts>& parts) {
-      finishRead(read, parts, drop);
-    };
-    const auto& request = read->request;
-    const auto reader = readerOf(request);
-    client.readAhead().read(read->inode, request.offsetBytes, request.buffer, reader,
-                            std::move(finish), request.transfer, request.retain);
-    if (reader == ReadAhead::Reader::kCached)
-      client.openAhead().read(*read->inode, request.buffer.size());
-  };
-  auto prepare = [&client, read, start = std::move(start)]() mutable {
-    if (!read->request.fillsPageCache) return start(false);
-    client.files().reads().fill(read->inode, std::move(start));
-  };
-  auto& writes = read->inode->writes;
-  if (writes.isIdle()) return prepare();
-  writes.beforeRead(read->range(), read->request.fillsPageCache, makeWaiter(std::move(prepare)));
-}
-
-// If the file did not end where the upper cache believed, its pages there are stale.
-void append(Client& client, const InodePtr& inode, const WriteRequest& request,
-            Answer<size_t> answer) {
-  auto appended = [&client, inode, expectedEnd = request.offsetBytes,
-                   answer = std::move(answer)](Result<FileWrites::Appended> result) {
-    if (!result) return answer(result.error());
-    if (result->offsetBytes == expectedEnd) return answer(result->bytes);
-    client.upperCache().invalidatePages(inode->id,
-                                        [answer, bytes = result->bytes] { answer(bytes); });
-  };
-  client.files().writes().append(inode, request.data, request.mode.writer, std::move(appended),
-                                 request.transfer);
-}
-
-Answer<size_t> afterSync(const CallPtr& call, const FileHandle& handle, Answer<size_t> answer) {
-  return [call, handle, answer = std::move(answer)](Result<size_t> written) {
-    if (!written) return answer(written);
-    sync(call, handle, [answer, written](Status synced) {
-      if (!synced) return answer(synced.error());
-      answer(written);
+// Reads what has arrived of a released file. Null: it had to wait, and the read must begin again.
+Task<std::optional<Result<ReadAhead::Parts>>> readReleased(const CallPtr& call,
+                                                           const InodePtr& inode,
+                                                           const ReadRequest& request) {
+  auto& earlyReads = call->client().files().earlyReads();
+  const auto plan = earlyReads.plan(*inode, {request.offsetBytes, request.buffer.size()});
+  std::optional<uint64_t> missing = plan.missingOffsetBytes;
+  if (plan.arrived) {
+    const auto parts = co_await awaitInsideCallback<Result<ReadAhead::Parts>>([&](auto done) {
+      const iovec whole{request.buffer.data(), request.buffer.size()};
+      earlyReads.read({inode, plan.arrived, request.offsetBytes, request.buffer, request.transfer},
+                      [whole, done](Status status) {
+                        if (!status) return done(status.error());
+                        done(ReadAhead::Parts(&whole, 1));
+                      });
     });
-  };
+    if (parts.errnoOrZero() != kFileIsReleased) co_return parts;
+    missing.reset();
+  }
+  const Status restored = co_await restoreForRead(call, inode, request.transfer, missing);
+  if (!restored) co_return restored.error();
+  co_return std::nullopt;
+}
+
+// Any read may be the program's last, and so the last chance to report wrong bytes of early reads.
+Task<Status> settleEarlyReads(const CallPtr& call, const InodePtr& inode,
+                              const TransferPtr& transfer) {
+  if (transfer) transfer->rewind();
+  if (seemsReleased(*inode)) co_return co_await restoreForRead(call, inode, transfer, std::nullopt);
+  co_return co_await awaitCheck(*call, *inode);
+}
+
+auto invalidateUpperPages(Client& client, InodeId id) {
+  return awaitCallback(
+      [&client, id](auto done) { client.upperCache().invalidatePages(id, std::move(done)); });
+}
+
+// These two take the request's transfer, so that its slot is free during later waits. The reply to
+// a buffered write leaves inside the callback, before the data is sent.
+auto writeAtOffset(Client& client, const InodePtr& inode, WriteRequest& request) {
+  return awaitInsideCallback<Result<size_t>>([&](auto done) {
+    client.files().writes().write(inode, request.offsetBytes, request.data, request.mode.writer,
+                                  std::move(done), std::move(request.transfer));
+  });
+}
+
+Task<Result<size_t>> append(Client& client, const InodePtr& inode, WriteRequest& request) {
+  const auto appended = co_await awaitInsideCallback<Result<FileWrites::Appended>>([&](auto done) {
+    client.files().writes().append(inode, request.data, request.mode.writer, std::move(done),
+                                   std::move(request.transfer));
+  });
+  if (!appended) co_return appended.error();
+  // If the file did not end where the upper cache believed, its pages there are stale.
+  if (appended->offsetBytes != request.offsetBytes)
+    co_await invalidateUpperPages(client, inode->id);
+  co_return appended->bytes;
 }
 
 // The range may cover blocks that the file already has.
-void checkFreeSpace(Client& client, const InodePtr& inode, uint64_t bytes, Answer<Done> answer) {
-  client.mds().statfs(0, [inode, bytes, answer = std::move(answer)](Result<FsStats> stats) {
-    if (!stats) return answer(stats.error());
-    MutexLock lock(inode->mutex);
-    const uint64_t used = inode->present().usedBytes;
-    lock.unlock();
-    // The total is 0 until an OST has reported, for example just after a restart.
-    if (stats->totalBytes != 0 && bytes > used && bytes - used > stats->availableBytes)
-      return answer(Errno(ENOSPC));
-    answer(Done{});
-  });
+Task<Status> checkFreeSpace(Client& client, Inode& inode, uint64_t bytes) {
+  const auto stats = co_await awaitCallback<Result<FsStats>>(
+      [&client](auto done) { client.mds().statfs(0, std::move(done)); });
+  if (!stats) co_return stats.error();
+  const MutexLock lock(inode.mutex);
+  const uint64_t used = inode.present().usedBytes;
+  // The total is 0 until an OST has reported, for example just after a restart.
+  if (stats->totalBytes != 0 && bytes > used && bytes - used > stats->availableBytes)
+    co_return Errno(ENOSPC);
+  co_return Done{};
 }
 
 // Like a write, fallocate clears the set-user-ID and set-group-ID bits. The kernel does not say
 // here whether the caller has CAP_FSETID, so only root keeps them.
-void clearPrivileges(const CallPtr& call, const InodePtr& inode, Answer<Done> answer) {
-  MutexLock lock(inode->mutex);
-  const bool privileged = (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
-  lock.unlock();
-  const bool isRoot = call->identity().uid == 0 && !actsAsOtherUser(*call);
-  if (isRoot || !privileged) return answer(Done{});
-  setAttributesAndInvalidate(call, inode, {.inode = inode->id, .mask = kKillPrivileges},
-                             std::move(answer));
+Task<Status> clearPrivileges(const CallPtr& call, const InodePtr& inode) {
+  {
+    const MutexLock lock(inode->mutex);
+    if ((inode->attributes.mode & (S_ISUID | S_ISGID)) == 0) co_return Done{};
+  }
+  if (call->identity().uid == 0 && !actsAsOtherUser(*call)) co_return Done{};
+  co_return co_await awaitCallback<Status>([call, inode](auto done) {
+    setAttributesAndInvalidate(call, inode, {.inode = inode->id, .mask = kKillPrivileges},
+                               std::move(done));
+  });
+}
+
+// The caller continues while the change still has its access to the inode.
+Task<Status> allocateOnce(const CallPtr& call, const InodePtr& inode, int mode, FileRange range,
+                          Recorded<ChangeRecord>& record) {
+  if (!mayAllocate(flagsOf(*inode), mode)) co_return Errno(EPERM);
+  const bool keepsSize = (mode & FALLOC_FL_KEEP_SIZE) != 0;
+  const int kind = mode & ~FALLOC_FL_KEEP_SIZE;
+  const bool zeroes = kind == FALLOC_FL_ZERO_RANGE || (kind == FALLOC_FL_PUNCH_HOLE && keepsSize);
+  if (kind != 0 && !zeroes) co_return Errno(EOPNOTSUPP);
+  if (!zeroes) {
+    const Status fits = co_await checkFreeSpace(call->client(), *inode, range.lengthBytes);
+    if (!fits) co_return fits;
+    co_await awaitCallback(
+        [=](auto done) { announceSize(call, inode, range.endBytes(), std::move(done)); });
+  }
+  if (const Status cleared = co_await clearPrivileges(call, inode); !cleared) co_return cleared;
+  if (zeroes) record = {inode->records, {inode->id, ChangeRecord::Stage::kInFlight}};
+  co_return co_await awaitInsideCallback<Status>([&](auto done) {
+    auto& changes = call->client().files().changes();
+    if (zeroes) return changes.punch(inode, range, !keepsSize, std::move(done));
+    changes.extend(inode, keepsSize ? 0 : range.endBytes(), std::move(done));
+  });
+}
+
+Task<> serveAllocate(CallPtr call, InodePtr inode, int mode, FileRange range, Answer<Done> answer) {
+  for (;;) {
+    {
+      Recorded<ChangeRecord> record;
+      const Status status = co_await allocateOnce(call, inode, mode, range, record);
+      if (status.errnoOrZero() != kFileIsReleased) co_return answer(status);
+    }
+    if (const Status restored = co_await awaitRestore(call, inode); !restored)
+      co_return answer(restored);
+  }
+}
+
+bool mayHaveDirtyPages(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.open.hasWriters() && inode.open.isMappable();
+}
+
+// Dirty pages of a shared mapping may cover what is still a hole on the OSTs.
+Task<> seekAfterWriteBacks(Client& client, InodePtr inode, uint64_t offsetBytes, Sought sought,
+                           Answer<uint64_t> answer) {
+  if (mayHaveDirtyPages(*inode)) co_await invalidateUpperPages(client, inode->id);
+  co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kStored);
+  client.files().reads().seek(inode, offsetBytes, sought, std::move(answer));
 }
 
 // A size report clears the other privileges, but it names no caller.
@@ -218,18 +235,31 @@ bool writeClearsSetGroupId(CallContext& call, Inode& inode, const WriteMode& mod
          !Credentials{caller.uid, caller.gid, caller.groups}.isInGroup(gid);
 }
 
-Answer<size_t> afterClearingPrivileges(Client& client, const InodePtr& inode, Identity caller,
-                                       Answer<size_t> answer) {
-  return [&client, inode, caller = std::move(caller),
-          answer = std::move(answer)](Result<size_t> written) {
-    if (!written) return answer(written);
-    auto cleared = [&client, id = inode->id, answer, written](const Result<Inodes::Taken>& taken) {
-      if (!taken) return answer(taken.error());
-      client.upperCache().invalidateAttributes(id, [answer, written] { answer(written); });
-    };
+Task<Status> clearSetGroupId(CallContext& call, const InodePtr& inode) {
+  auto& client = call.client();
+  const auto taken = co_await awaitCallback<Result<Inodes::Taken>>([&](auto done) {
     client.files().changes().setAttributes(
-        inode, caller, {.inode = inode->id, .mask = kKillPrivileges}, std::move(cleared));
-  };
+        inode, call.identity(), {.inode = inode->id, .mask = kKillPrivileges}, std::move(done));
+  });
+  if (!taken) co_return taken.error();
+  co_await awaitCallback([&client, id = inode->id](auto done) {
+    client.upperCache().invalidateAttributes(id, std::move(done));
+  });
+  co_return Done{};
+}
+
+// Enters the write in `pending`, and waits for earlier write-backs of its range.
+auto beginWrite(CallContext& call, const InodePtr& inode, const WriteRequest& request,
+                std::optional<PendingWrite>& pending) {
+  return untilReleased([&](const Waiter& start) {
+    const FileRange range{request.offsetBytes, request.data.size()};
+    pending.emplace(inode, range, request.shields, start);
+    auto withdraw = withdrawal(call.client(), inode, request.transfer, Direction::kWrite);
+    call.onGiveUp([inode, range, withdraw = std::move(withdraw)] {
+      inode->writes.unshield(range);
+      withdraw();
+    });
+  });
 }
 
 }  // namespace
@@ -244,26 +274,56 @@ std::function<void()> withdrawal(Client& client, const InodePtr& inode, const Tr
   };
 }
 
-void awaitRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
-                  Answer<Done> answer, std::optional<uint64_t> offsetBytes) {
+Task<Status> awaitRestore(CallPtr call, InodePtr inode, TransferPtr transfer,
+                          std::optional<uint64_t> offsetBytes) {
   auto place = call->admitRestoreWait();
-  if (!place) return answer(Errno(ENOBUFS));
+  if (!place) co_return Errno(ENOBUFS);
   if (transfer) transfer->exchangePlace(std::exchange(place, nullptr));
   auto isUnwanted = [call, place = std::move(place), unwanted = unwantedOf(transfer)] {
     return mayHaveChanged(unwanted) || call->hasGivenUp();
   };
-  call->client().files().restores().wait(inode, std::move(isUnwanted), std::move(answer),
-                                         offsetBytes);
+  co_return co_await awaitCallback<Status>([&, inode](auto done) {
+    call->client().files().restores().wait(inode, std::move(isUnwanted), std::move(done),
+                                           offsetBytes);
+  });
 }
 
-void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
-          Answer<ReadAhead::Parts> answer) {
+// A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
+// another client has begun to write the file. That client then has the pages recalled after each
+// write. If that cannot be arranged, the pages are dropped as soon as they have been read: the
+// invalidation waits in the kernel for the reply to the read.
+Task<Result<ReadAhead::Parts>> read(CallPtr call, const FileHandle& handle, ReadRequest request) {
   auto& client = call->client();
-  const auto inode = handle.inode;
+  const InodePtr inode = handle.inode;
+  const uint32_t failedChecksAtOpen = handle.failedChecksAtOpen;
+  const FileRange range{request.offsetBytes, request.buffer.size()};
   call->onGiveUp(withdrawal(client, inode, request.transfer, Direction::kRead));
-  client.heat().read(*inode, {request.offsetBytes, request.buffer.size()}, request.flags);
-  readOrRestore(std::make_shared<const HandleRead>(
-      HandleRead{call, inode, handle.failedChecksAtOpen, std::move(request), std::move(answer)}));
+  client.heat().read(*inode, range, request.flags);
+  for (;;) {
+    if (inode->failedChecks != failedChecksAtOpen) co_return Errno(EIO);
+    co_await inode->writes.beforeRead(range, request.fillsPageCache);
+    Result<bool> mustDropPages = false;
+    if (request.fillsPageCache && !client.files().context().isAlone(inode))
+      mustDropPages = co_await client.files().reads().fill(inode);
+    if (!mustDropPages) co_return mustDropPages.error();
+
+    auto parts = co_await readThroughCaches(client, inode, request);
+    if (parts.errnoOrZero() == kFileIsReleased) {
+      const auto early = co_await readReleased(call, inode, request);
+      if (!early) continue;
+      parts = *early;
+    } else if (parts && inode->hasUncheckedReads) {
+      const Status settled = co_await settleEarlyReads(call, inode, request.transfer);
+      if (!settled) co_return settled.error();
+      continue;
+    }
+    if (!parts) co_return parts;
+
+    if (inode->failedChecks != failedChecksAtOpen) co_return Errno(EIO);
+    if (*mustDropPages) client.upperCache().invalidatePagesLater(inode->id);
+    client.accessTimes().read(inode, request.flags);
+    co_return parts;
+  }
 }
 
 Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& handle,
@@ -288,86 +348,53 @@ Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& han
       .fromMapping = source.fromMapping};
 }
 
-void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,
-           Answer<size_t> answer) {
+Task<Result<size_t>> write(CallPtr call, const FileHandle& handle, WriteRequest request) {
   auto& client = call->client();
-  const auto inode = handle.inode;
-  if (request.mode.fromMapping)
-    return client.mappedWrites().write(inode, request.offsetBytes, request.data, std::move(answer));
+  const InodePtr inode = handle.inode;
+  if (request.mode.fromMapping) {
+    co_return co_await awaitInsideCallback<Result<size_t>>([&, inode](auto done) {
+      client.mappedWrites().write(inode, request.offsetBytes, request.data, std::move(done));
+    });
+  }
   if (handle.users) handle.users->noteWriter(call->processId());
-  if (request.mode.durable) answer = afterSync(call, handle, std::move(answer));
-  if (writeClearsSetGroupId(*call, *inode, request.mode))
-    answer = afterClearingPrivileges(client, inode, call->identity(), std::move(answer));
-  const FileRange range{request.offsetBytes, request.data.size()};
-  auto pending = std::make_shared<std::optional<PendingWrite>>();
-  auto send = [&client, inode, pending, write = request,
-               answer = std::move(answer)](Status restored) mutable {
-    if (!restored) {
-      (*pending)->end(false);
-      return answer(restored.error());
-    }
-    write.mode.writer.onStored = [pending](Result<size_t> written) {
-      (*pending)->end(written.ok());
-    };
-    if (write.mode.appends) return append(client, inode, write, std::move(answer));
-    client.files().writes().write(inode, write.offsetBytes, write.data, write.mode.writer,
-                                  std::move(answer), write.transfer);
-  };
+  const auto toSync = request.mode.durable ? std::optional(handle) : std::nullopt;
+  const bool clearsSetGroupId = writeClearsSetGroupId(*call, *inode, request.mode);
+
   // The write is pending while it waits, so that no read of its range overtakes it.
-  const auto start = makeWaiter(
-      [call, inode, range, transfer = request.transfer, send = std::move(send)]() mutable {
-        if (range.lengthBytes == 0 || !seemsReleased(*inode)) return send(Done{});
-        awaitRestore(call, inode, transfer, std::move(send));
-      });
-  pending->emplace(inode, range, request.shields, start);
-  call->onGiveUp(
-      [inode, range, withdraw = withdrawal(client, inode, request.transfer, Direction::kWrite)] {
-        inode->writes.unshield(range);
-        withdraw();
-      });
+  std::optional<PendingWrite> pending;
+  co_await beginWrite(*call, inode, request, pending);
+  if (!request.data.empty() && seemsReleased(*inode)) {
+    const Status restored = co_await awaitRestore(call, inode, request.transfer);
+    if (!restored) co_return restored.error();
+  }
+  request.mode.writer.onStored = [&pending](Result<size_t> stored) { pending->end(stored.ok()); };
+  Result<size_t> written = size_t{0};
+  if (request.mode.appends)
+    written = co_await append(client, inode, request);
+  else
+    written = co_await writeAtOffset(client, inode, request);
+  if (!written) co_return written;
+
+  if (clearsSetGroupId) {
+    const Status cleared = co_await clearSetGroupId(*call, inode);
+    if (!cleared) co_return cleared.error();
+  }
+  if (toSync) {
+    const Status synced = co_await awaitCallback<Status>(
+        [call, toSync](auto done) { sync(call, *toSync, std::move(done)); });
+    if (!synced) co_return synced.error();
+  }
+  co_return written;
 }
 
 void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange range,
               Answer<Done> answer) {
-  if (!mayAllocate(flagsOf(*inode), mode)) return answer(Errno(EPERM));
-  const bool keepsSize = (mode & FALLOC_FL_KEEP_SIZE) != 0;
-  const int kind = mode & ~FALLOC_FL_KEEP_SIZE;
-  const bool zeroes = kind == FALLOC_FL_ZERO_RANGE || (kind == FALLOC_FL_PUNCH_HOLE && keepsSize);
-  if (kind != 0 && !zeroes) return answer(Errno(EOPNOTSUPP));
-  answer = [=](Status done) {
-    if (done.errnoOrZero() != kFileIsReleased) return answer(done);
-    repeatAfterRestore(call, inode, nullptr, answer,
-                       [=] { allocate(call, inode, mode, range, answer); });
-  };
-  auto apply = [=, &files = call->client().files()](Status cleared) {
-    if (!cleared) return answer(cleared);
-    if (!zeroes) return files.changes().extend(inode, keepsSize ? 0 : range.endBytes(), answer);
-    auto record =
-        shareRecord(inode->records, ChangeRecord{inode->id, ChangeRecord::Stage::kInFlight});
-    files.changes().punch(inode, range, !keepsSize,
-                          [record, answer](Status punched) { answer(punched); });
-  };
-  if (zeroes) return clearPrivileges(call, inode, apply);
-  checkFreeSpace(call->client(), inode, range.lengthBytes, [=](Status fits) {
-    if (!fits) return answer(fits);
-    announceSize(call, inode, range.endBytes(), [=] { clearPrivileges(call, inode, apply); });
-  });
+  spawn(serveAllocate(call, inode, mode, range, std::move(answer)));
 }
 
 void seek(const CallPtr& call, const InodePtr& inode, uint64_t offsetBytes, Sought sought,
           Answer<uint64_t> answer) {
-  auto& client = call->client();
-  auto search = [&client, inode, offsetBytes, sought, answer = std::move(answer)] {
-    inode->writes.afterWriteBacks(PendingWrites::Stage::kStored, [=, &client] {
-      client.files().reads().seek(inode, offsetBytes, sought, answer);
-    });
-  };
-  MutexLock lock(inode->mutex);
-  const bool hasWriters = inode->open.hasWriters() && inode->open.isMappable();
-  lock.unlock();
-  // Dirty pages of a shared mapping may cover what is still a hole on the OSTs.
-  if (hasWriters) return client.upperCache().invalidatePages(inode->id, std::move(search));
-  search();
+  spawn(seekAfterWriteBacks(call->client(), inode, offsetBytes, sought, std::move(answer)));
 }
 
 }  // namespace trainfs::client::ops

@@ -1,11 +1,12 @@
 // Operations on the data of an open file. The rules for all operations are in call_context.h. None
-// of them uses the handle after it has returned.
+// of them uses the handle after its first wait.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <span>
 
+#include "base/task.h"
 #include "client/ops/call_context.h"
 #include "client/ops/open_file.h"
 
@@ -22,17 +23,17 @@ std::function<void()> withdrawal(Client& client, const InodePtr& inode, const Tr
 // Waits until a released file has its data; see FileRestores::wait(). The caller holds no access to
 // the inode. Its `transfer`, which may be null, has not begun and gives up its slot. ENOBUFS: too
 // many calls are waiting.
-void awaitRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
-                  Answer<Done> answer, std::optional<uint64_t> offsetBytes = std::nullopt);
+Task<Status> awaitRestore(CallPtr call, InodePtr inode, TransferPtr transfer = {},
+                          std::optional<uint64_t> offsetBytes = std::nullopt);
 // What a call does if its result is kFileIsReleased: it waits for that, and then runs `again`.
 template <typename T, typename Again>
 void repeatAfterRestore(const CallPtr& call, const InodePtr& inode, const TransferPtr& transfer,
                         Answer<T> answer, Again again) {
-  awaitRestore(call, inode, transfer,
-               [answer = std::move(answer), again = std::move(again)](Status restored) mutable {
-                 if (!restored) return answer(restored.error());
-                 again();
-               });
+  spawn(awaitRestore(call, inode, transfer),
+        [answer = std::move(answer), again = std::move(again)](Status restored) mutable {
+          if (!restored) return answer(restored.error());
+          again();
+        });
 }
 
 struct ReadRequest {
@@ -43,10 +44,13 @@ struct ReadRequest {
   TransferPtr transfer;
   bool retain = false;  // the memory cache stores what is fetched
 };
-// The answer lists the memory that holds the data, which may be prefetched memory instead of the
-// buffer, and is valid until the answer returns. Fewer bytes than requested mean end of file.
-void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
-          Answer<ReadAhead::Parts> answer);
+// The result lists the memory that holds the data, which may be prefetched memory instead of the
+// buffer. It is valid until the caller's next co_await, or until the answer returns. Fewer bytes
+// than requested mean end of file.
+Task<Result<ReadAhead::Parts>> read(CallPtr call, const FileHandle& handle, ReadRequest request);
+void read(CallPtr call, const FileHandle& handle, ReadRequest request, auto answer) {
+  spawn(read(std::move(call), handle, std::move(request)), std::move(answer));
+}
 
 struct WriteSource {
   int flags = 0;                  // the descriptor's present flags: O_APPEND, O_SYNC, O_DIRECT
@@ -73,9 +77,11 @@ struct WriteRequest {
   // after a successful write, before its caller goes on. See PendingWrites.
   bool shields = false;
 };
-// Answers with the number of bytes written, which may be fewer than requested.
-void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,
-           Answer<size_t> answer);
+// The result is the number of bytes written, which may be fewer than requested.
+Task<Result<size_t>> write(CallPtr call, const FileHandle& handle, WriteRequest request);
+void write(CallPtr call, const FileHandle& handle, WriteRequest request, auto answer) {
+  spawn(write(std::move(call), handle, std::move(request)), std::move(answer));
+}
 
 // fallocate(2). It checks that the space exists, but does not reserve it.
 void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange range,

@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include <utility>
-#include <variant>
 
 namespace trainfs::client::ops {
 
@@ -18,20 +17,17 @@ void EntryChange::finish(const Outcome* outcome) {
 }
 
 std::vector<EntryChange::Name> EntryChange::namesOf(const Operation& op) {
-  using enum Effect;
-  if (const auto* create = std::get_if<CreateOp>(&op); create != nullptr && !create->unnamed)
-    return {{create->parent, create->name, kAdded}};
-  if (const auto* link = std::get_if<LinkOp>(&op)) return {{link->parent, link->name, kAdded}};
-  if (const auto* unlink = std::get_if<UnlinkOp>(&op))
-    return {{unlink->parent, unlink->name, kRemoved}};
-  if (const auto* rmdir = std::get_if<RmdirOp>(&op))
-    return {{rmdir->parent, rmdir->name, kRemoved}};
-  if (const auto* rename = std::get_if<RenameOp>(&op)) {
-    return {
-        {rename->parent, rename->name, rename->exchange || rename->whiteout ? kUnknown : kMoved},
-        {rename->newParent, rename->newName, kAdded}};
-  }
-  return {};
+  const Footprint footprint = footprintOf(op);
+  std::vector<Name> names;
+  for (const auto& entry : footprint.changedEntries())
+    names.push_back({entry.directory, entry.name(), effectOn(entry)});
+  return names;
+}
+
+EntryChange::Effect EntryChange::effectOn(const TouchedEntry& entry) {
+  if (entry.after == TouchedEntry::New::kResult) return Effect::kAdded;
+  if (entry.after != TouchedEntry::New::kNothing) return Effect::kUnknown;
+  return entry.before == TouchedEntry::Old::kMoved ? Effect::kMoved : Effect::kRemoved;
 }
 
 std::optional<InodeId> EntryChange::resultOf(Effect effect, const Outcome* outcome) {

@@ -36,6 +36,7 @@ class EntryChange {
   };
 
   static std::vector<Name> namesOf(const Operation& op);
+  static Effect effectOn(const TouchedEntry& entry);
   static std::optional<InodeId> resultOf(Effect effect, const Outcome* outcome);
 
   Inodes& inodes_;

@@ -129,8 +129,7 @@ void whenFileIsQuiet(Client& client, const InodePtr& inode, bool setsMtime,
   if (!setsMtime) return inode->syncs->exclusive(std::move(next));
   exclusively(inode, [&client, inode, next = std::move(next)](Pass access) {
     inode->syncs->exclusive([&client, inode, next, access = std::move(access)](Pass syncs) {
-      const auto both = std::make_shared<std::pair<Pass, Pass>>(access, std::move(syncs));
-      client.files().writeBack().flush(inode, [next, both] { next(both); });
+      client.files().writeBack().flush(inode, [next, access, syncs] { next(syncs); });
     });
   });
 }

@@ -12,8 +12,8 @@
 
 #include "client/dirops/async_dirops.h"
 #include "client/ops/local_rights.h"
+#include "protocol/new_attributes.h"
 #include "trainfs/base/clock_skew.h"
-#include "trainfs/protocol/absent_xattrs.h"
 #include "trainfs/protocol/acl_names.h"
 
 namespace trainfs::client::ops {
@@ -156,8 +156,6 @@ std::optional<Outcome> LocalChange::run() {
   return Outcome{.removed = change_.inode, .directories = {touchedDirectory(*time)}};
 }
 
-// The attributes must be those that the MDS gives a new inode
-// (src/mds/state/namespace/new_inode.cc).
 std::optional<Outcome> LocalChange::create() {
   auto isUsable = [this](const Layout& layout) {
     return !layout.components.empty() &&
@@ -168,27 +166,17 @@ std::optional<Outcome> LocalChange::create() {
   const auto created = client_.mds().asyncDirops()->create(ticket_, change_, isUsable);
   if (!created) return std::nullopt;
   const Attributes& parent = directory_.attributes;
-  Node node{.attributes = {.inode = created->inode,
-                           .mode = change_.mode(),
-                           .uid = change_.uid,
-                           .gid = inheritedGroup(parent, change_.gid),
-                           .links = 1,
-                           .sizeBytes = change_.target.size(),
-                           .flags = parent.flags & (FS_NODUMP_FL | FS_NOATIME_FL),
-                           .absentXattrs = kNoXattrs,
-                           .project = inheritedProject(parent)},
-            .lease = parent.inode};
-  Attributes& made = node.attributes;
-  made.atime = made.mtime = made.ctime = made.btime = created->time;
+  const InodeRequest request{.inode = created->inode,
+                             .mode = change_.mode(),
+                             .uid = change_.uid,
+                             .gid = change_.gid,
+                             .targetBytes = change_.target.size(),
+                             .time = created->time};
+  Node node{.attributes = newInodeAttributes(request, parent), .lease = parent.inode};
+  node.attributes.flags &= ~uint32_t{kUncharged};  // the MDS decides whether the inode keeps it
   if (change_.kind == ChangeKind::kCreate) {
     node.layout = created->layout;
     node.room = created->room;
-  } else if (change_.kind == ChangeKind::kMkdir) {
-    made.mode |= parent.mode & S_ISGID;
-    made.flags |= parent.flags & FS_PROJINHERIT_FL;
-    made.links = 2;
-    made.sizeBytes = parent.sizeBytes;  // all directories have the same
-    made.usedBytes = parent.usedBytes;
   }
   return Outcome{.node = std::move(node),
                  .keepName = true,

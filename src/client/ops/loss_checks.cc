@@ -48,14 +48,9 @@ void noteRepairs(LossLedger& ledger, const Operation& operation, const Outcome& 
   const auto* create = std::get_if<CreateOp>(&operation);
   const bool makesDirectory = create != nullptr && S_ISDIR(create->mode) && outcome.node;
   const InodeId made = makesDirectory ? outcome.node->attributes.inode : kNoInode;
-  std::visit(
-      [&](const auto& op) {
-        if constexpr (requires { op.parent; })
-          ledger.noteEntryChanged({op.parent, op.name}, made, before);
-        if constexpr (requires { op.newParent; })
-          ledger.noteEntryChanged({op.newParent, op.newName}, kNoInode, before);
-      },
-      operation);
+  const Footprint footprint = footprintOf(operation);
+  for (const auto& entry : footprint.entries())
+    ledger.noteEntryChanged({entry.directory, entry.name()}, made, before);
   // The reply to a rename does not say whether the replaced inode has other links.
   const bool isLinked = outcome.node && outcome.node->attributes.links != 0;
   if (!std::holds_alternative<RenameOp>(operation) && !isLinked)

@@ -11,7 +11,6 @@
 #include "client/ops/entry_change.h"
 #include "client/ops/local_change.h"
 #include "client/ops/loss_checks.h"
-#include "striping/layout_text.h"
 
 namespace trainfs::client::ops {
 
@@ -19,16 +18,7 @@ namespace {
 
 // The directories that gain or lose an entry.
 std::vector<InodeId> directoriesOf(const Operation& operation) {
-  return std::visit(
-      [](auto& op) -> std::vector<InodeId> {
-        if constexpr (requires { op.newParent; })
-          if (op.newParent != op.parent) return {op.parent, op.newParent};
-        if constexpr (requires { op.parent; })
-          return {op.parent};
-        else
-          return {};
-      },
-      operation);
+  return footprintOf(operation).directories();
 }
 
 void updateDirectories(Inodes& inodes, const std::vector<InodeId>& directories,
@@ -40,23 +30,17 @@ void updateDirectories(Inodes& inodes, const std::vector<InodeId>& directories,
 // The entries that it changes, and their inodes as far as the entry table has them.
 Subjects subjectsOf(Inodes& inodes, const Operation& operation) {
   using enum Subject::Part;
+  const Footprint footprint = footprintOf(operation);
   Subjects subjects;
-  auto addEntry = [&](InodeId directory, const std::string& name) {
-    if (name.empty()) return;
-    subjects.push_back({kEntry, directory, name});
-    const auto found = inodes.entries().find({directory, name});
+  for (const auto& entry : footprint.entries()) {
+    if (entry.name().empty()) continue;
+    subjects.push_back({kEntry, entry.directory, entry.name()});
+    const auto found = inodes.entries().find({entry.directory, entry.name()});
     if (found && found->target.inode != kNoInode)
       subjects.push_back({kAttributes, found->target.inode});
-  };
-  std::visit(
-      [&](auto& op) {
-        if constexpr (requires { op.parent; }) addEntry(op.parent, op.name);
-        if constexpr (requires { op.newParent; }) addEntry(op.newParent, op.newName);
-        if constexpr (requires { op.inode; }) subjects.push_back({kAttributes, op.inode});
-      },
-      operation);
-  const auto* xattr = std::get_if<SetXattrOp>(&operation);
-  if (xattr != nullptr && xattr->name == striping::kLayoutXattr) subjects.front().part = kData;
+  }
+  const auto part = footprint.hasAny(Footprint::kLayout) ? kData : kAttributes;
+  if (footprint.namesInode()) subjects.push_back({part, footprint.inode()});
   return subjects;
 }
 
@@ -78,51 +62,17 @@ void abandon(Client& client, const Subjects& changed) {
     client.inodes().forgetState(changed.front().inode);
 }
 
-struct StartedMutation {
-  CallPtr call;
-  Identity identity;
-  Operation op;
-  Answer<Outcome> answer;
-};
-
 // The queued changes in its directories may still be lost, and the mutation must then fail.
-void sendAfterQueue(StartedMutation mutation) {
-  AsyncDirops* dirops = mutation.call->client().mds().asyncDirops();
-  auto directories = directoriesOf(mutation.op);
-  auto send = [mutation = std::move(mutation), directories]() mutable {
-    if (const Status whole = checkChangeIn(*mutation.call, directories); !whole)
-      return mutation.answer(whole.error());
-    mutation.call->client().mds().execute(std::move(mutation.identity), std::move(mutation.op),
-                                          std::move(mutation.answer));
-  };
-  if (dirops == nullptr) return send();
-  dirops->queue().afterInodes(std::move(directories), std::move(send));
-}
-
-void carryOut(StartedMutation mutation, const InDoubt& inDoubt) {
-  auto& client = mutation.call->client();
-  auto directories = directoriesOf(mutation.op);
-  if (const Status whole = checkMutation(*mutation.call, mutation.op, directories); !whole)
-    return mutation.answer(whole.error());
-  const Instant askedAt = client.inodes().now();
-  auto local = LocalChange::plan(client, mutation.identity, mutation.op);
-  auto entries = std::make_shared<EntryChange>(client.inodes(), mutation.op);
-  auto replied = [call = mutation.call, &client, directories = std::move(directories), entries,
-                  repairs = watchRepairs(client.inodes().lossLedger(), mutation.op), askedAt,
-                  answer = std::move(mutation.answer), inDoubt](Result<Outcome> outcome) {
-    // A caller that gave up has released the kernel's lock on the directory, so the upper cache
-    // may have looked the name up before the mutation took effect.
-    const bool late = call->hasGivenUp() && outcome.ok();
-    updateDirectories(client.inodes(), directories, outcome, askedAt);
-    entries->finish(outcome ? &*outcome : nullptr);
-    if (outcome && repairs) repairs(*outcome);
-    answer(std::move(outcome));
-    if (late) client.forgetLateMutation();
-  };
-  if (auto outcome = local ? local->run() : std::nullopt) return replied(*std::move(outcome));
-  noteSynchronous(client, mutation.identity, mutation.op);
-  mutation.answer = std::move(replied);
-  sendAfterQueue(std::move(mutation));
+Task<Result<Outcome>> sendAfterQueue(CallContext& call, Identity&& identity, Operation&& op,
+                                     const std::vector<InodeId>& directories) {
+  MdsClient& mds = call.client().mds();
+  noteSynchronous(call.client(), identity, op);
+  if (AsyncDirops* dirops = mds.asyncDirops())
+    co_await awaitCallback(
+        [&](auto done) { dirops->queue().afterInodes(directories, std::move(done)); });
+  if (const Status whole = checkChangeIn(call, directories); !whole) co_return whole.error();
+  co_return co_await awaitCallback<Result<Outcome>>(
+      [&](auto done) { mds.execute(std::move(identity), std::move(op), std::move(done)); });
 }
 
 }  // namespace
@@ -132,49 +82,73 @@ Subject subjectOf(const SetAttrOp& op) {
   return {ordersData ? Subject::Part::kData : Subject::Part::kAttributes, op.inode};
 }
 
-void startMutation(const CallPtr& call, Subjects changed, Answer<InDoubt> start) {
-  auto needed = neededFor(changed);
-  auto begin = [call, changed = std::move(changed), start = std::move(start)]() mutable {
-    auto& client = call->client();
-    struct State {
-      Subjects changed;
-      std::atomic_flag arrived = {};
-    };
-    // The mutation ends and the caller gives up in either order. The second event settles it.
-    auto state = std::make_shared<State>(std::move(changed));
-    auto arrive = [state, &client] {
-      if (state->arrived.test_and_set()) client.abandonedChanges().settled(state->changed);
-    };
-    bool wanted = call->onGiveUp([state, arrive, &client] {
-      abandon(client, state->changed);
-      arrive();
-    });
-    if (!wanted) return start(Errno(EINTR));
-    start(InDoubt(nullptr, [arrive](void*) { arrive(); }));
-  };
-  call->client().abandonedChanges().after(std::move(needed), std::move(begin));
-}
+struct InDoubt::State {
+  // The mutation ends and the caller gives up in either order. The second event settles it.
+  void arrive() {
+    if (arrived.test_and_set()) client.abandonedChanges().settled(changed);
+  }
 
-void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcome> answer) {
-  auto& client = call->client();
-  auto changed = subjectsOf(client.inodes(), op);
-  auto mutation = std::make_shared<StartedMutation>(call, std::move(identity), std::move(op),
-                                                    std::move(answer));
-  startMutation(call, std::move(changed), [&client, mutation](const Result<InDoubt>& started) {
-    if (!started) return mutation->answer(started.error());
-    prepareLocalChange(client, mutation->identity, mutation->op,
-                       [mutation, inDoubt = *started] { carryOut(std::move(*mutation), inDoubt); });
+  Client& client;
+  Subjects changed;
+  std::atomic_flag arrived = {};
+};
+
+Task<Result<InDoubt>> InDoubt::begin(CallPtr call, Subjects changed) {
+  auto& abandoned = call->client().abandonedChanges();
+  if (const Subjects needed = neededFor(changed); abandoned.concerns(needed))
+    co_await awaitCallback([&](auto done) { abandoned.after(needed, std::move(done)); });
+  auto state = std::make_shared<State>(call->client(), std::move(changed));
+  const bool wanted = call->onGiveUp([state] {
+    abandon(state->client, state->changed);
+    state->arrive();
   });
+  if (!wanted) co_return Errno(EINTR);
+  co_return InDoubt(std::move(state));
 }
 
-void executeCreate(const CallPtr& call, CreateOp op, Answer<Outcome> answer) {
-  op.umask = call->umask();
-  auto identity = (op.mode & S_ISGID) != 0 ? call->identityWithGroups() : call->identity();
-  execute(call, std::move(identity), std::move(op),
-          [answer = std::move(answer)](Result<Outcome> outcome) {
-            if (outcome && !outcome->node) return answer(Errno(EIO));
-            answer(std::move(outcome));
-          });
+InDoubt::~InDoubt() {
+  if (state_) state_->arrive();
+}
+
+// A caller that gave up has released the kernel's lock on the directory, so the upper cache may
+// have looked the name up before the mutation took effect.
+Mutation::~Mutation() {
+  if (isLate_) call_->client().forgetLateMutation();
+}
+
+Task<Result<Outcome>> Mutation::execute(Identity identity, Operation op) {
+  auto& client = call_->client();
+  auto begun = co_await InDoubt::begin(call_, subjectsOf(client.inodes(), op));
+  if (!begun) co_return begun.error();
+  inDoubt_.emplace(*std::move(begun));
+  co_await awaitCallback(
+      [&](auto done) { prepareLocalChange(client, identity, op, std::move(done)); });
+
+  const auto directories = directoriesOf(op);
+  if (const Status whole = checkMutation(*call_, op, directories); !whole) co_return whole.error();
+  const Instant askedAt = client.inodes().now();
+  auto local = LocalChange::plan(client, identity, op);
+  EntryChange entries(client.inodes(), op);
+  const auto repairs = watchRepairs(client.inodes().lossLedger(), op);
+
+  Result<Outcome> outcome = Errno(EIO);
+  if (auto queued = local ? local->run() : std::nullopt) outcome = *std::move(queued);
+  if (!outcome)
+    outcome = co_await sendAfterQueue(*call_, std::move(identity), std::move(op), directories);
+
+  isLate_ = call_->hasGivenUp() && outcome.ok();
+  updateDirectories(client.inodes(), directories, outcome, askedAt);
+  entries.finish(outcome ? &*outcome : nullptr);
+  if (outcome && repairs) repairs(*outcome);
+  co_return outcome;
+}
+
+Task<Result<Outcome>> Mutation::create(CreateOp op) {
+  op.umask = call_->umask();
+  auto identity = (op.mode & S_ISGID) != 0 ? call_->identityWithGroups() : call_->identity();
+  auto outcome = co_await execute(std::move(identity), std::move(op));
+  if (outcome && !outcome->node) co_return Errno(EIO);
+  co_return outcome;
 }
 
 }  // namespace trainfs::client::ops

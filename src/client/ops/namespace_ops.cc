@@ -2,13 +2,13 @@
 
 #include <sys/stat.h>
 
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "base/task.h"
 #include "client/dirops/async_dirops.h"
 #include "client/ops/loss_checks.h"
 #include "client/ops/mutation.h"
@@ -24,26 +24,17 @@ constexpr size_t kKeepOpenMax = 32;
 // How often a lookup is repeated when other clients keep removing the inode that it finds.
 constexpr int kLookupsMax = 16;
 
-// Answers with up-to-date attributes. If the inode is gone, runs `ifGone` instead when it is set.
-void answerWithNewest(Client& client, const InodePtr& inode, const ToldName& name,
-                      const Answer<Entry>& answer, const std::function<void()>& ifGone = nullptr) {
-  client.files().attributes().getOrEstimate(inode, [=](Result<Inodes::Taken> newest) {
-    if (ifGone && isGone(newest.errnoOrZero())) return ifGone();
-    if (!newest) return answer(newest.error());
-    answer(Entry{inode, *newest, name});
-  });
+Task<Result<Entry>> withNewestAttributes(Client& client, Entry entry) {
+  const auto newest =
+      co_await awaitCallback<Result<Inodes::Taken>>([&client, inode = entry.inode](auto done) {
+        client.files().attributes().getOrEstimate(inode, std::move(done));
+      });
+  if (!newest) co_return newest.error();
+  entry.taken = *newest;
+  co_return entry;
 }
 
 // ---- lookup ----
-
-struct Lookup {
-  CallPtr call;
-  InodeId directory;
-  std::string name;
-  Answer<Entry> answer;
-  int retriesLeft = kLookupsMax;
-};
-using LookupPtr = std::shared_ptr<Lookup>;
 
 // Answers from the entry table, if it has the entry and the attributes are cached too.
 std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::string& name) {
@@ -74,88 +65,147 @@ std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::stri
   return entry;
 }
 
-void startLookup(const LookupPtr& lookup);
-
-void finishLookup(const LookupPtr& lookup, const Result<LookedUp>& reply, Instant askedAt) {
-  if (!reply) return lookup->answer(reply.error());
-  ToldName name{lookup->directory, lookup->name};
-  const auto& node = reply->node;
-  auto& client = lookup->call->client();
-  const EntryName entry{lookup->directory, lookup->name};
-  if (!node) {
-    if (reply->keepName) client.inodes().entries().put(entry, {}, askedAt);
-    if (reply->keepName) client.namesAhead().lookedUpAbsent(lookup->directory);
-    return lookup->answer(Entry{.name = std::move(name)});
+Entry cacheLookedUp(Client& client, const ToldName& name, const LookedUp& reply, Instant askedAt) {
+  auto& inodes = client.inodes();
+  const EntryName entry{name.directory, name.name};
+  if (!reply.node) {
+    if (reply.keepName) inodes.entries().put(entry, {}, askedAt);
+    if (reply.keepName) client.namesAhead().lookedUpAbsent(name.directory);
+    return {.name = name};
   }
-  auto inode = client.inodes().obtain(node->attributes.inode);
-  auto taken = client.inodes().take(*inode, *node, askedAt);
-  if (name.name != "." && name.name != "..") client.inodes().setParent(*inode, name.directory);
-  if (reply->keepName || reply->foreignFile) {
-    const bool missed = !client.inodes().entries().has(entry);
-    client.inodes().putEntry(entry, *inode, {.foreign = reply->foreignFile}, askedAt);
-    if (missed && reply->keepName) client.namesAhead().lookedUp(lookup->directory);
+  auto inode = inodes.obtain(reply.node->attributes.inode);
+  const auto taken = inodes.take(*inode, *reply.node, askedAt);
+  if (name.name != "." && name.name != "..") inodes.setParent(*inode, name.directory);
+  if (reply.keepName || reply.foreignFile) {
+    const bool missed = !inodes.entries().has(entry);
+    inodes.putEntry(entry, *inode, {.foreign = reply.foreignFile}, askedAt);
+    if (missed && reply.keepName) client.namesAhead().lookedUp(name.directory);
   }
-  std::function<void()> retry;
-  if (lookup->retriesLeft != 0 && name.name != ".") {
-    retry = [lookup] {
-      --lookup->retriesLeft;
-      startLookup(lookup);
-    };
-  }
-  if (retry && !S_ISDIR(taken.attributes.mode) && lookup->call->isLastAttempt()) {
-    return lookup->call->holdOpen(inode, [=, &client](Status held) {
-      if (isGone(held.errnoOrZero())) return retry();
-      answerWithNewest(client, inode, name, lookup->answer, retry);
-    });
-  }
-  if (taken.current || taken.estimated)
-    return lookup->answer(Entry{std::move(inode), taken, std::move(name)});
-  // A mutation has overtaken the reply, or this client has writes to report first.
-  answerWithNewest(client, inode, name, lookup->answer, retry);
+  return {std::move(inode), taken, name};
 }
 
-void startLookup(const LookupPtr& lookup) {
-  auto& client = lookup->call->client();
-  const InodeId directory = lookup->directory;
-  const auto& name = lookup->name;
+Task<Result<Entry>> fetchEntry(Client& client, const ToldName& name) {
   const Instant askedAt = client.inodes().now();
-  if (name == ".") {
-    return client.mds().getattrOrEstimate(directory, [lookup, askedAt](Result<Node> node) {
-      if (!node) return lookup->answer(node.error());
-      finishLookup(lookup, LookedUp{.node = *std::move(node)}, askedAt);
-    });
+  if (name.name == ".") {
+    auto node = co_await awaitCallback<Result<Node>>(
+        [&](auto done) { client.mds().getattrOrEstimate(name.directory, std::move(done)); });
+    if (!node) co_return node.error();
+    co_return cacheLookedUp(client, name, {.node = *std::move(node)}, askedAt);
   }
-  client.importAhead().missed(directory, name);
-  client.mds().lookup(directory, name, [lookup, askedAt](const Result<LookedUp>& reply) {
-    finishLookup(lookup, reply, askedAt);
-  });
+  client.importAhead().missed(name.directory, name.name);
+  const auto reply = co_await awaitCallback<Result<LookedUp>>(
+      [&](auto done) { client.mds().lookup(name.directory, name.name, std::move(done)); });
+  if (!reply) co_return reply.error();
+  co_return cacheLookedUp(client, name, *reply, askedAt);
 }
 
-void lookupNow(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
-  if (auto entry = cachedEntry(*call, directory, name)) return answer(*std::move(entry));
-  startLookup(std::make_shared<Lookup>(call, directory, std::move(name), std::move(answer)));
+Task<Result<Entry>> lookupAtMds(CallPtr call, ToldName name) {
+  for (int retriesLeft = kLookupsMax;; --retriesLeft) {
+    auto entry = co_await fetchEntry(call->client(), name);
+    if (!entry || !entry->inode) co_return entry;
+    const bool mayRetry = retriesLeft != 0 && name.name != ".";
+    if (mayRetry && !S_ISDIR(entry->taken.attributes.mode) && call->isLastAttempt()) {
+      const Status held = co_await awaitCallback<Status>(
+          [call, inode = entry->inode](auto done) { call->holdOpen(inode, std::move(done)); });
+      if (isGone(held.errnoOrZero())) continue;
+    } else if (entry->taken.current || entry->taken.estimated) {
+      co_return entry;
+    }
+    // The open or a mutation has overtaken the reply, or this client has writes to report first.
+    auto newest = co_await withNewestAttributes(call->client(), *std::move(entry));
+    if (!mayRetry || !isGone(newest.errnoOrZero())) co_return newest;
+  }
+}
+
+Task<Result<Entry>> lookupNow(const CallPtr& call, ToldName name) {
+  if (auto entry = cachedEntry(*call, name.directory, name.name)) co_return *std::move(entry);
+  co_return co_await lookupAtMds(call, std::move(name));
+}
+
+// An abandoned mutation may still change this name or its inode.
+Task<Result<Entry>> lookupAfterAbandoned(CallPtr call, ToldName name) {
+  auto& abandoned = call->client().abandonedChanges();
+  const Subjects ofName{{Subject::Part::kEntry, name.directory, name.name}};
+  do {
+    co_await awaitCallback([&](auto done) { abandoned.after(ofName, std::move(done)); });
+    if (call->hasGivenUp()) co_return Errno(EINTR);
+    auto entry = co_await lookupNow(call, name);
+    if (!entry || !entry->inode) co_return entry;
+    const Subjects ofInode{{Subject::Part::kAttributes, entry->inode->id}};
+    if (!abandoned.concerns(ofInode)) co_return entry;
+    call->client().inodes().dropIfUnused(entry->inode->id);
+    entry->inode = nullptr;
+    co_await awaitCallback([&](auto done) { abandoned.after(ofInode, std::move(done)); });
+  } while (abandoned.anyMetadata());
+  co_return co_await lookupNow(call, name);
+}
+
+// ---- adding entries ----
+
+Entry cacheMadeNode(Client& client, const CreateOp& op, const Outcome& outcome, Instant askedAt) {
+  auto& inodes = client.inodes();
+  auto inode = inodes.obtain(outcome.node->attributes.inode);
+  const auto taken = inodes.takeChange(*inode, *outcome.node, askedAt);
+  inodes.setParent(*inode, op.parent);
+  if (outcome.keepNames) inodes.entries().putEmpty(inode->id, askedAt);
+  if (outcome.local && !op.target.empty()) {
+    const MutexLock lock(inode->mutex);
+    inode->linkTarget = inodes.sharedValues().share(op.target);
+  }
+  auto* dirops = client.mds().asyncDirops();
+  if (outcome.keepNames && !outcome.local && dirops != nullptr && dirops->writesBehind())
+    dirops->noteMade(inode->id);
+  return {std::move(inode), taken, {op.parent, op.name}};
+}
+
+Task<> runMakeNode(CallPtr call, CreateOp op, Answer<Entry> answer) {
+  auto& client = call->client();
+  const Instant askedAt = client.inodes().now();
+  Mutation mutation(call);
+  const auto outcome = co_await mutation.create(op);
+  if (!outcome) co_return answer(outcome.error());
+  answer(cacheMadeNode(client, op, *outcome, askedAt));
+}
+
+Task<> runLink(CallPtr call, LinkOp op, Answer<Entry> answer) {
+  auto& client = call->client();
+  const Instant askedAt = client.inodes().now();
+  const Status ready = co_await prepareLink(*call, op);
+  if (!ready) co_return answer(ready.error());
+
+  Mutation mutation(call);
+  const auto outcome = co_await mutation.execute(call->identity(), op);
+  if (!outcome) co_return answer(outcome.error());
+  if (!outcome->node) co_return answer(Errno(EIO));
+
+  const auto inode = client.inodes().obtain(outcome->node->attributes.inode);
+  Entry entry{
+      inode, client.inodes().takeChange(*inode, *outcome->node, askedAt), {op.parent, op.name}};
+  if (entry.taken.current) co_return answer(std::move(entry));
+  // A Task of its own, so that the mutation ends without waiting for the attributes.
+  spawn(withNewestAttributes(client, std::move(entry)), std::move(answer));
 }
 
 // ---- removing entries ----
 
-// Calls `next` with a list of open inodes. It has the inode behind the name if that is open here.
-void withOpenInodes(Client& client, InodeId parent, const std::string& name,
-                    std::function<void(std::vector<InodeId>)> next) {
-  if (auto all = client.inodes().openInodes(kKeepOpenMax)) return next(std::move(*all));
+// A list of open inodes. It has the inode behind the name if that is open here, and the MDS then
+// keeps that inode as an orphan.
+Task<std::vector<InodeId>> inodesToKeepOpen(Client& client, InodeId parent,
+                                            const std::string& name) {
+  if (auto all = client.inodes().openInodes(kKeepOpenMax)) co_return *std::move(all);
+  const auto ifOpen = [&client](InodeId id) {
+    return client.inodes().isOpen(id) ? std::vector{id} : std::vector<InodeId>();
+  };
   // A request would make an asynchronous unlink wait for the MDS after all.
   const AsyncDirops* dirops = client.mds().asyncDirops();
   if (dirops != nullptr && dirops->isOn() && client.coherence().mayCache()) {
-    if (const auto entry = client.inodes().entries().find({parent, name})) {
-      const InodeId target = entry->target.inode;
-      return next(client.inodes().isOpen(target) ? std::vector{target} : std::vector<InodeId>());
-    }
+    if (const auto entry = client.inodes().entries().find({parent, name}))
+      co_return ifOpen(entry->target.inode);
   }
-  client.mds().lookup(parent, name, [&client, next = std::move(next)](Result<LookedUp> found) {
-    std::vector<InodeId> open;
-    if (found && found->node && client.inodes().isOpen(found->node->attributes.inode))
-      open.push_back(found->node->attributes.inode);
-    next(std::move(open));
-  });
+  const auto found = co_await awaitCallback<Result<LookedUp>>(
+      [&](auto done) { client.mds().lookup(parent, name, std::move(done)); });
+  if (!found || !found->node) co_return {};
+  co_return ifOpen(found->node->attributes.inode);
 }
 
 void updateCachesAfterUnlink(Client& client, const Outcome& outcome, Instant askedAt) {
@@ -196,106 +246,66 @@ void updateCachesAfterRename(Client& client, const RenameOp& op, const Outcome& 
   if (!op.exchange && !op.noReplace) invalidateReplaced(client, op, outcome);
 }
 
-// Runs a mutation that may remove the entry `name` of `parent`. The MDS keeps the inode as an
-// orphan if this client has it open.
+// For UnlinkOp and RmdirOp.
 template <typename Op>
-void removeEntry(const CallPtr& call, InodeId parent, const std::string& name, const Op& original,
-                 Answer<Done> answer) {
+Task<> runRemoval(CallPtr call, Op op, Answer<Done> answer) {
   auto& client = call->client();
-  auto send = [call, &client, op = original, removing = client.files().handles().removing(),
-               answer = std::move(answer)](std::vector<InodeId> open) mutable {
-    op.keepOpen = std::move(open);
-    auto replied = [&client, op, removing, answer = std::move(answer),
-                    askedAt = client.inodes().now()](Result<Outcome> outcome) {
-      if (!outcome) return answer(outcome.error());
-      if constexpr (std::is_same_v<Op, RenameOp>)
-        updateCachesAfterRename(client, op, *outcome, askedAt);
-      else
-        updateCachesAfterUnlink(client, *outcome, askedAt);
-      answer(Done{});
-    };
-    execute(call, call->identity(), std::move(op), std::move(replied));
-  };
-  withOpenInodes(client, parent, name, std::move(send));
+  const FileHandles::Removal removal(client.files().handles());
+  op.keepOpen = co_await inodesToKeepOpen(client, op.parent, op.name);
+
+  const Instant askedAt = client.inodes().now();
+  Mutation mutation(call);
+  const Result<Outcome> outcome = co_await mutation.execute(call->identity(), std::move(op));
+  if (!outcome) co_return answer(outcome.error());
+  updateCachesAfterUnlink(client, *outcome, askedAt);
+  answer(Done{});
+}
+
+Task<> runRename(CallPtr call, RenameOp op, Answer<Done> answer) {
+  auto& client = call->client();
+  const Status ready = co_await prepareRename(*call, op);
+  if (!ready) co_return answer(ready);
+
+  const FileHandles::Removal removal(client.files().handles());
+  op.keepOpen = co_await inodesToKeepOpen(client, op.newParent, op.newName);
+
+  const Instant askedAt = client.inodes().now();
+  Mutation mutation(call);
+  const auto outcome = co_await mutation.execute(call->identity(), op);
+  if (outcome) updateCachesAfterRename(client, op, *outcome, askedAt);
+  const Status renamed = outcome ? Status(Done{}) : outcome.error();
+  noteRenameResult(*call, op, renamed);
+  answer(renamed);
 }
 
 }  // namespace
 
+// A cache hit needs no Task.
 void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
-  auto& abandoned = call->client().abandonedChanges();
-  if (!abandoned.anyMetadata())
-    return lookupNow(call, directory, std::move(name), std::move(answer));
-  // An abandoned mutation may still change this name or its inode.
-  auto found = [=, &abandoned](Result<Entry> entry) {
-    if (!entry || !entry->inode) return answer(std::move(entry));
-    const Subjects inode{{Subject::Part::kAttributes, entry->inode->id}};
-    if (!abandoned.concerns(inode)) return answer(std::move(entry));
-    call->client().inodes().dropIfUnused(entry->inode->id);
-    abandoned.after(inode, [=] { lookup(call, directory, name, answer); });
-  };
-  abandoned.after({{Subject::Part::kEntry, directory, name}}, [=] {
-    if (call->hasGivenUp()) return answer(Errno(EINTR));
-    lookupNow(call, directory, name, found);
-  });
+  if (call->client().abandonedChanges().anyMetadata())
+    return spawn(lookupAfterAbandoned(call, {directory, std::move(name)}), std::move(answer));
+  if (auto entry = cachedEntry(*call, directory, name)) return answer(*std::move(entry));
+  spawn(lookupAtMds(call, {directory, std::move(name)}), std::move(answer));
 }
 
 void makeNode(const CallPtr& call, CreateOp op, Answer<Entry> answer) {
-  auto& client = call->client();
-  ToldName name{op.parent, op.name};
-  auto replied = [&client, name, target = op.target, askedAt = client.inodes().now(),
-                  answer = std::move(answer)](Result<Outcome> outcome) mutable {
-    if (!outcome) return answer(outcome.error());
-    auto& inodes = client.inodes();
-    auto inode = inodes.obtain(outcome->node->attributes.inode);
-    auto taken = inodes.takeChange(*inode, *outcome->node, askedAt);
-    inodes.setParent(*inode, name.directory);
-    if (outcome->keepNames) inodes.entries().putEmpty(inode->id, askedAt);
-    if (outcome->local && !target.empty()) {
-      const MutexLock lock(inode->mutex);
-      inode->linkTarget = inodes.sharedValues().share(target);
-    }
-    auto* dirops = client.mds().asyncDirops();
-    if (outcome->keepNames && !outcome->local && dirops != nullptr && dirops->writesBehind())
-      dirops->noteMade(inode->id);
-    answer(Entry{std::move(inode), taken, std::move(name)});
-  };
-  executeCreate(call, std::move(op), std::move(replied));
+  spawn(runMakeNode(call, std::move(op), std::move(answer)));
 }
 
 void link(const CallPtr& call, const LinkOp& op, Answer<Entry> answer) {
-  auto& client = call->client();
-  auto replied = [&client, op, askedAt = client.inodes().now(),
-                  answer = std::move(answer)](Result<Outcome> outcome) {
-    if (!outcome) return answer(outcome.error());
-    if (!outcome->node) return answer(Errno(EIO));
-    auto inode = client.inodes().obtain(outcome->node->attributes.inode);
-    ToldName name{op.parent, op.name};
-    auto taken = client.inodes().takeChange(*inode, *outcome->node, askedAt);
-    if (taken.current) return answer(Entry{inode, taken, name});
-    answerWithNewest(client, inode, name, answer);
-  };
-  prepareLink(call, op, [call, op, replied = std::move(replied)](Status ready) {
-    if (!ready) return replied(ready.error());
-    execute(call, call->identity(), op, replied);
-  });
+  spawn(runLink(call, op, std::move(answer)));
 }
 
 void unlink(const CallPtr& call, const UnlinkOp& op, Answer<Done> answer) {
-  removeEntry(call, op.parent, op.name, op, std::move(answer));
+  spawn(runRemoval(call, op, std::move(answer)));
 }
 
 void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer) {
-  removeEntry(call, op.parent, op.name, op, std::move(answer));
+  spawn(runRemoval(call, op, std::move(answer)));
 }
 
 void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
-  prepareRename(call, op, [call, op, answer = std::move(answer)](Status ready) {
-    if (!ready) return answer(ready);
-    removeEntry(call, op.newParent, op.newName, op, [call, op, answer](Status renamed) {
-      noteRenameResult(*call, op, renamed);
-      answer(renamed);
-    });
-  });
+  spawn(runRename(call, op, std::move(answer)));
 }
 
 void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {

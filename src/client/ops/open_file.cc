@@ -6,10 +6,11 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 
+#include "base/task.h"
 #include "client/file/file_flags.h"
-#include "client/file/only_once.h"
 #include "client/heat/read_heat.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/loss_checks.h"
@@ -68,6 +69,47 @@ void hintDataOnMdt(Client& client, Inode& inode) {
   if (directory != kNoInode) client.namesAhead().openedOnMdt(directory);
 }
 
+// ---- open ----
+
+// The Task continues while FileHandles still has its access to the inode.
+auto openInode(Client& client, const InodePtr& inode, bool writing) {
+  return awaitInsideCallback<Status>([&client, &inode, writing](auto done) {
+    client.files().handles().open(inode, writing, std::move(done));
+  });
+}
+
+Task<> runOpen(CallPtr call, InodeId id, int flags, Answer<FileHandle> answer) {
+  auto& client = call->client();
+  FileHandle handle = countUse(client.inodes().obtain(id), flags);
+  if (handle.writing) {
+    // An abandoned mutation may still unlink the file. A writer must then fail, and look it up
+    // again.
+    co_await awaitCallback([&](auto done) {
+      using enum Subject::Part;
+      client.abandonedChanges().after({{kAttributes, id}, {kData, id}}, std::move(done));
+    });
+  }
+
+  Status status = Errno(EINTR);
+  if (!call->hasGivenUp()) status = co_await openInode(client, handle.inode, handle.writing);
+  if (status && handle.writing && !mayOpenToWrite(flagsOf(*handle.inode), flags)) {
+    client.files().handles().close(handle.inode, handle.writing);
+    status = Errno(protectionError(flagsOf(*handle.inode)));
+  }
+  if (!status) {
+    uncountUse(handle);
+    co_return answer(status.error());
+  }
+
+  if (!handle.writing) hintDataOnMdt(client, *handle.inode);
+  client.heat().opened(id, flags);
+  // A mapping would write unverified pages back. There are no new ones while it is open.
+  if (handle.writing && handle.inode->hasUncheckedReads)
+    co_await awaitCallback(
+        [&](auto done) { client.upperCache().invalidatePages(id, std::move(done)); });
+  answer(finishHandle(*call, std::move(handle)));
+}
+
 // ---- close ----
 
 // The error stays for the handle's fsync, and for the close of each role until one has seen it.
@@ -84,30 +126,52 @@ Status takeCloseError(const CallContext& call, const FileHandle& handle, HandleU
   return status;
 }
 
-// A writer may ignore the result of its close, and tell another node to publish the file.
-void afterAnnouncedLoss(Client& client, const FileHandle& handle, auto next) {
-  if (client.inodes().lossLedger().isEmpty()) return next();
+// The losses that the handle has not reported, apart from the first `ignored` of its inode.
+Status unreportedLosses(const FileHandle& handle, uint64_t ignored = 0) {
   Inode& inode = *handle.inode;
-  MutexLock lock(inode.mutex);
-  const Status whole = inode.losses.since(*handle.losses);
-  lock.unlock();
-  if (whole) return next();
-  client.lostChanges().announce(inode.id, std::move(next));
+  const MutexLock lock(inode.mutex);
+  return inode.losses.since(std::max(*handle.losses, ignored));
+}
+
+Task<Status> flushForWriter(const CallContext& call, const FileHandle& handle,
+                            HandleUsers::Role role) {
+  auto& client = call.client();
+  const Status flushed =
+      co_await awaitInsideCallback<Status>([&client, inode = handle.inode](auto done) {
+        client.files().syncs().flush(inode, true, nullptr, std::move(done));
+      });
+  // A writer may ignore the result of its close, and tell another node to publish the file.
+  if (!client.inodes().lossLedger().isEmpty() && !unreportedLosses(handle))
+    co_await awaitCallback(
+        [&](auto done) { client.lostChanges().announce(handle.inode->id, std::move(done)); });
+  const Status whole = takeCloseError(call, handle, role);
+  co_return whole ? flushed : whole;
 }
 
 // The process may have stored into a mapping of the file, so this waits briefly for those pages. A
 // reader may have lost a lock.
-void flushForNonWriter(Client& client, const FileHandle& handle, Answer<Done> answer) {
-  Inode& inode = *handle.inode;
-  MutexLock lock(inode.mutex);
-  const Status status = handle.writing
-                            ? Status(Done{})
-                            : inode.losses.since(std::max(*handle.losses, handle.lossesAtOpen));
-  lock.unlock();
-  if (inode.writes.isIdle()) return answer(status);
-  const auto reply = onlyOnce([status, answer = std::move(answer)] { answer(status); });
-  client.alarms().after(MappedWrites::kReplyWithin, reply);
-  inode.writes.afterWriteBacks(PendingWrites::Stage::kVisible, reply);
+Task<Status> flushForNonWriter(Client& client, const FileHandle& handle) {
+  const Status status =
+      handle.writing ? Status(Done{}) : unreportedLosses(handle, handle.lossesAtOpen);
+  if (handle.inode->writes.isIdle()) co_return status;
+  co_await awaitCallback([&client, inode = handle.inode](const auto& done) {
+    client.alarms().after(MappedWrites::kReplyWithin, done);
+    inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible, done);
+  });
+  co_return status;
+}
+
+// It copies the handle, which can be closed once the caller has given up.
+Task<> runFlush(CallPtr call, FileHandle handle, uint64_t lockOwner, Answer<Done> answer) {
+  auto& client = call->client();
+  const auto role =
+      handle.writing ? handle.users->roleOf(call->processId()) : HandleUsers::Role::kBystander;
+  auto flushing = role == HandleUsers::Role::kBystander ? flushForNonWriter(client, handle)
+                                                        : flushForWriter(*call, handle, role);
+  const Status flushed = co_await flushing;
+  // The locks go last, so that their next holder sees what was written under them.
+  client.locks().closed(handle.inode->id, lockOwner,
+                        [answer = std::move(answer), flushed] { answer(flushed); });
 }
 
 // ---- create ----
@@ -134,22 +198,6 @@ CreatedFile adoptCreated(const CallContext& call, const CreateOp& op, int flags,
   return {finishHandle(call, countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
 }
 
-struct Creation {
-  CallPtr call;
-  CreateOp op;
-  int flags;
-  Answer<CreatedFile> answer;
-  int retriesLeft = kCreatesMax;
-};
-using CreationPtr = std::shared_ptr<Creation>;
-
-void startCreation(const CreationPtr& creation);
-
-void retryCreation(const CreationPtr& creation) {
-  --creation->retriesLeft;
-  startCreation(creation);
-}
-
 // The kernel's permission check for the owner of a file. The check for other users would also need
 // their groups, the ACLs and the sticky bit of the directory.
 bool mayOpenAsOwner(const Identity& caller, const Attributes& file, int flags) {
@@ -160,90 +208,70 @@ bool mayOpenAsOwner(const Identity& caller, const Attributes& file, int flags) {
          (!writing || mayOpenToWrite(file.flags, flags));
 }
 
-// Answers a create with a file that another client has created.
-void openExisting(const CreationPtr& creation, InodeId id) {
-  auto& client = creation->call->client();
-  auto inode = client.inodes().obtain(id);
-  client.inodes().setParent(*inode, creation->op.parent);
-  const bool writing = creation->op.opening == Opening::kWriting;
-  auto finish = [=, &client](const Result<Inodes::Taken>& taken) {
-    if (taken) {
-      auto handle = finishHandle(*creation->call, countUse(inode, creation->flags));
-      return creation->answer(CreatedFile{std::move(handle), {inode, *taken, {}}});
-    }
-    client.files().handles().close(inode, writing);
-    creation->answer(taken.error());
-  };
-  client.files().handles().open(inode, writing, [=, &client](Status opened) {
-    if (isGone(opened.errnoOrZero())) return retryCreation(creation);
-    if (!opened) return creation->answer(opened.error());
-    if ((creation->flags & O_TRUNC) == 0) return client.files().attributes().get(inode, finish);
-    SetAttrOp truncate{.inode = id, .mask = kSetSize | kKillPrivileges};
-    setAttributes(creation->call, inode, truncate, finish);
-  });
+// Completes a create with a file that another client has created, and that FileHandles has opened.
+Task<Result<CreatedFile>> adoptExisting(const CallPtr& call, const InodePtr& inode, int flags) {
+  const auto taken =
+      co_await awaitInsideCallback<Result<Inodes::Taken>>([call, inode, flags](auto done) {
+        if ((flags & O_TRUNC) == 0)
+          call->client().files().attributes().get(inode, std::move(done));
+        else
+          setAttributes(call, inode, {.inode = inode->id, .mask = kSetSize | kKillPrivileges},
+                        std::move(done));
+      });
+  if (!taken) {
+    call->client().files().handles().close(inode, isWriting(flags));
+    co_return taken.error();
+  }
+  co_return CreatedFile{finishHandle(*call, countUse(inode, flags)), {inode, *taken, {}}};
 }
 
 // The caller will not repeat its call after ESTALE. If it owns the file, it gets the file here.
-void openOnLastAttempt(const CreationPtr& creation) {
-  auto replied = [creation](Result<LookedUp> found) {
-    if (!found) return creation->answer(found.error());
-    if (!found->node) return retryCreation(creation);
-    const auto& file = found->node->attributes;
-    if (!mayOpenAsOwner(creation->call->identity(), file, creation->flags))
-      return creation->answer(Errno(ESTALE));
-    openExisting(creation, file.inode);
-  };
-  creation->call->client().mds().lookup(creation->op.parent, creation->op.name, replied);
+// Nothing: the file is gone again.
+Task<std::optional<Result<CreatedFile>>> openOnLastAttempt(const CallPtr& call, const CreateOp& op,
+                                                           int flags) {
+  auto& client = call->client();
+  const auto found = co_await awaitCallback<Result<LookedUp>>(
+      [&](auto done) { client.mds().lookup(op.parent, op.name, std::move(done)); });
+  if (!found) co_return found.error();
+  if (!found->node) co_return std::nullopt;
+  if (!mayOpenAsOwner(call->identity(), found->node->attributes, flags)) co_return Errno(ESTALE);
+
+  const auto inode = client.inodes().obtain(found->node->attributes.inode);
+  client.inodes().setParent(*inode, op.parent);
+  const Status opened = co_await openInode(client, inode, isWriting(flags));
+  if (isGone(opened.errnoOrZero())) co_return std::nullopt;
+  if (!opened) co_return opened.error();
+  co_return co_await adoptExisting(call, inode, flags);
 }
 
 // The MDS always creates exclusively.
-void startCreation(const CreationPtr& creation) {
-  auto& client = creation->call->client();
-  auto replied = [creation, askedAt = client.inodes().now()](Result<Outcome> outcome) {
-    if (outcome)
-      return creation->answer(
-          adoptCreated(*creation->call, creation->op, creation->flags, *outcome, askedAt));
-    if (outcome.error() != Errno(EEXIST) || (creation->flags & O_EXCL) != 0)
-      return creation->answer(outcome.error());
-    if (creation->retriesLeft == 0 || !creation->call->isLastAttempt())
-      return creation->answer(Errno(ESTALE));
-    openOnLastAttempt(creation);
-  };
-  executeCreate(creation->call, creation->op, std::move(replied));
+Task<> runCreate(CallPtr call, CreateOp op, int flags, Answer<CreatedFile> answer) {
+  for (int retriesLeft = kCreatesMax;; --retriesLeft) {
+    {
+      const Instant askedAt = call->client().inodes().now();
+      Mutation mutation(call);
+      const auto outcome = co_await mutation.create(op);
+      if (outcome) co_return answer(adoptCreated(*call, op, flags, *outcome, askedAt));
+      if (outcome.error() != Errno(EEXIST) || (flags & O_EXCL) != 0)
+        co_return answer(outcome.error());
+      if (retriesLeft == 0 || !call->isLastAttempt()) co_return answer(Errno(ESTALE));
+    }
+    auto existing = co_await openOnLastAttempt(call, op, flags);
+    if (existing) co_return answer(*std::move(existing));
+  }
+}
+
+Task<> runCreateUnnamed(CallPtr call, CreateOp op, int flags, Answer<CreatedFile> answer) {
+  Mutation mutation(call);
+  const auto outcome = co_await mutation.create(op);
+  if (!outcome) co_return answer(outcome.error());
+  answer(adoptCreated(*call, op, flags, *outcome, 0));
 }
 
 }  // namespace
 
 void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer) {
-  auto& client = call->client();
-  auto inode = client.inodes().obtain(id);
-  const bool writing = isWriting(flags);
-  Answer<Done> opened = [call, &client, handle = countUse(inode, flags), flags,
-                         answer = std::move(answer)](Status status) {
-    if (status && handle.writing && !mayOpenToWrite(flagsOf(*handle.inode), flags)) {
-      client.files().handles().close(handle.inode, handle.writing);
-      status = Errno(protectionError(flagsOf(*handle.inode)));
-    }
-    if (!status) {
-      uncountUse(handle);
-      return answer(status.error());
-    }
-    if (!handle.writing) hintDataOnMdt(client, *handle.inode);
-    client.heat().opened(handle.inode->id, flags);
-    if (!handle.writing || !handle.inode->hasUncheckedReads)
-      return answer(finishHandle(*call, handle));
-    // A mapping would write unverified pages back. There are no new ones while it is open.
-    client.upperCache().invalidatePages(
-        handle.inode->id, [call, handle, answer] { answer(finishHandle(*call, handle)); });
-  };
-  auto start = [call, inode, writing, opened = std::move(opened)]() mutable {
-    if (call->hasGivenUp()) return opened(Errno(EINTR));
-    call->client().files().handles().open(inode, writing, std::move(opened));
-  };
-  // An abandoned mutation may still unlink the file. A writer must then fail, and look it up again.
-  if (!writing) return start();
-  client.abandonedChanges().after({{Subject::Part::kAttributes, id}, {Subject::Part::kData, id}},
-                                  std::move(start));
+  spawn(runOpen(call, id, flags, std::move(answer)));
 }
 
 FileHandle inheritHandle(Client& client, InodeId id, int flags, uint64_t lossMark) {
@@ -263,7 +291,7 @@ void create(const CallPtr& call, InodeId parent, std::string name, uint32_t mode
               .mode = (mode & ALLPERMS) | S_IFREG,
               .opening = isWriting(flags) ? Opening::kWriting : Opening::kReading};
   if (isWriting(flags)) call->client().files().writeBack().prepare(parent.birthMdt());
-  startCreation(std::make_shared<Creation>(call, std::move(op), flags, std::move(answer)));
+  spawn(runCreate(call, std::move(op), flags, std::move(answer)));
 }
 
 void createUnnamed(const CallPtr& call, InodeId parent, uint32_t mode, int flags,
@@ -273,30 +301,11 @@ void createUnnamed(const CallPtr& call, InodeId parent, uint32_t mode, int flags
               .opening = Opening::kWriting,
               .unnamed = true,
               .linkable = (flags & O_EXCL) == 0};
-  executeCreate(call, op, [call, op, flags, answer = std::move(answer)](Result<Outcome> outcome) {
-    if (!outcome) return answer(outcome.error());
-    answer(adoptCreated(*call, op, flags, *outcome, 0));
-  });
+  spawn(runCreateUnnamed(call, std::move(op), flags, std::move(answer)));
 }
 
 void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, Answer<Done> answer) {
-  auto& client = call->client();
-  // The locks go last, so that their next holder sees what was written under them.
-  auto unlock = [&client, id = handle.inode->id, lockOwner,
-                 answer = std::move(answer)](Status flushed) {
-    client.locks().closed(id, lockOwner, [answer, flushed] { answer(flushed); });
-  };
-  const auto role =
-      handle.writing ? handle.users->roleOf(call->processId()) : HandleUsers::Role::kBystander;
-  if (role == HandleUsers::Role::kBystander)
-    return flushForNonWriter(client, handle, std::move(unlock));
-  auto finish = [call, handle, role, unlock = std::move(unlock)](Status flushed) {
-    afterAnnouncedLoss(call->client(), handle, [=] {
-      const Status whole = takeCloseError(*call, handle, role);
-      unlock(whole ? flushed : whole);
-    });
-  };
-  client.files().syncs().flush(handle.inode, true, nullptr, std::move(finish));
+  spawn(runFlush(call, handle, lockOwner, std::move(answer)));
 }
 
 void sync(const CallPtr& call, const FileHandle& handle, Answer<Done> answer) {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/base/waiter.h"
 #include "client/dirops/async_dirops.h"
 #include "client/file/only_once.h"
 #include "client/ops/loss_checks.h"
@@ -31,13 +32,10 @@ struct Published {
 };
 
 struct Publication {
-  CallPtr call;
   std::vector<Published> items;
   std::vector<InodeId> directories;  // of the old and the new name
   ToldName target;
-  Answer<Done> answer;
 };
-using PublicationPtr = std::shared_ptr<Publication>;
 
 bool mayBeRenamedDirectory(Inodes& inodes, InodeId id) {
   const auto inode = inodes.find(id);
@@ -143,8 +141,7 @@ void findAndFlush(Client& client, Published& item, const Waiter& waiter) {
 }
 
 // It makes every check, so that one error reports all that the call covers.
-Status checkPublication(const Publication& publication) {
-  CallContext& call = *publication.call;
+Status checkPublication(CallContext& call, const Publication& publication) {
   for (const Published& item : publication.items)
     if (item.error != 0) return Errno(item.error);
   LossLedger& ledger = call.client().inodes().lossLedger();
@@ -161,45 +158,39 @@ Status checkPublication(const Publication& publication) {
   return status;
 }
 
-void locateLosses(const PublicationPtr& publication) {
-  Client& client = publication->call->client();
-  const Waiter waiter =
-      makeWaiter([publication] { publication->answer(checkPublication(*publication)); });
-  for (const Published& item : publication->items)
-    if (item.mayBeDirectory && !client.inodes().lossLedger().isEmpty())
-      client.lostChanges().locate(item.inode, onlyOnce([waiter] {}));
-}
-
-void preparePublication(Publication planned) {
-  Client& client = planned.call->client();
-  const auto publication = std::make_shared<Publication>(std::move(planned));
-  const Waiter waiter = makeWaiter([publication] { locateLosses(publication); });
-  for (const InodeId directory : publication->directories)
-    client.mds().afterLocalChanges(directory, [waiter] {});
-  for (Published& item : publication->items) findAndFlush(client, item, waiter);
+Task<Status> preparePublication(CallContext& call, Publication& publication) {
+  Client& client = call.client();
+  co_await untilReleased([&](const Waiter& waiter) {
+    for (const InodeId directory : publication.directories)
+      client.mds().afterLocalChanges(directory, [waiter] {});
+    for (Published& item : publication.items) findAndFlush(client, item, waiter);
+  });
+  co_await untilReleased([&](const Waiter& waiter) {
+    for (const Published& item : publication.items)
+      if (item.mayBeDirectory && !client.inodes().lossLedger().isEmpty())
+        client.lostChanges().locate(item.inode, onlyOnce([waiter] {}));
+  });
+  co_return checkPublication(call, publication);
 }
 
 }  // namespace
 
-void prepareRename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
-  if (!hasPendingOrLostChanges(call->client())) return answer(Done{});
-  std::vector<Published> items{{op.parent, op.name}};
-  if (op.exchange) items.push_back({op.newParent, op.newName});
-  preparePublication({call,
-                      std::move(items),
-                      {op.parent, op.newParent},
-                      {op.newParent, op.newName},
-                      std::move(answer)});
+Task<Status> prepareRename(CallContext& call, const RenameOp& op) {
+  if (!hasPendingOrLostChanges(call.client())) co_return Done{};
+  Publication publication{.items = {{op.parent, op.name}},
+                          .directories = {op.parent, op.newParent},
+                          .target = {op.newParent, op.newName}};
+  if (op.exchange) publication.items.push_back({op.newParent, op.newName});
+  co_return co_await preparePublication(call, publication);
 }
 
-void prepareLink(const CallPtr& call, const LinkOp& op, Answer<Done> answer) {
-  if (!hasPendingOrLostChanges(call->client())) return answer(Done{});
-  const InodeId from = call->client().inodes().parentOf(op.inode);
-  preparePublication({call,
-                      {{kNoInode, {}, op.inode}},
-                      {from, op.parent},
-                      {op.parent, op.name},
-                      std::move(answer)});
+Task<Status> prepareLink(CallContext& call, const LinkOp& op) {
+  if (!hasPendingOrLostChanges(call.client())) co_return Done{};
+  const InodeId from = call.client().inodes().parentOf(op.inode);
+  Publication publication{.items = {{kNoInode, {}, op.inode}},
+                          .directories = {from, op.parent},
+                          .target = {op.parent, op.name}};
+  co_return co_await preparePublication(call, publication);
 }
 
 }  // namespace trainfs::client::ops

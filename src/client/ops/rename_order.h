@@ -2,12 +2,13 @@
 // and fails it if one of those was lost. Any thread.
 #pragma once
 
+#include "base/task.h"
 #include "client/ops/call_context.h"
 
 namespace trainfs::client::ops {
 
-// Both answer when the servers have the operations that have returned, or with EIO.
-void prepareRename(const CallPtr& call, const RenameOp& op, Answer<Done> answer);
-void prepareLink(const CallPtr& call, const LinkOp& op, Answer<Done> answer);
+// Both return when the servers have the operations that have returned, or with EIO.
+Task<Status> prepareRename(CallContext& call, const RenameOp& op);
+Task<Status> prepareLink(CallContext& call, const LinkOp& op);
 
 }  // namespace trainfs::client::ops

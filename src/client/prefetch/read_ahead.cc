@@ -120,7 +120,7 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
       file->retains = file->shouldRetain(range, reader) && cache_->isOn() && !file->hasWhole();
     }
     if (auto sources = file != nullptr ? plan(*file, range, reach, fresh) : std::nullopt) {
-      waiter.reset(this, [=, this, sources = *sources](void*) {
+      waiter.reset(this, [=, this, sources = *sources, answer = std::move(answer)](void*) {
         if (!give(sources, answer)) readNow(inode, offset, into, answer, transfer);
       });
       for (const auto& piece : sources->pieces)
@@ -296,7 +296,7 @@ ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUse
   Places::Place place;
   if (ahead || !block) {
     ++*pieces_;
-    place = Places::Place(nullptr, [count = pieces_](void*) { --*count; });
+    place = Places::onRelease([count = pieces_] { --*count; });
   }
   auto piece = std::make_shared<Piece>();
   piece->block = block.value_or(MemoryCache::Block{.range = range});

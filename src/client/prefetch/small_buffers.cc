@@ -15,7 +15,7 @@ TransferPtr SmallBuffers::take(uint64_t bytes) {
   if (bytes > kFileBytesMax) return nullptr;
   const uint64_t counted = std::max(bytes, kFileBytesLeast);
   const bool fits = countedBytes_->fetch_add(counted) + counted <= kBytesMax;
-  Places::Place place(nullptr, [total = countedBytes_, counted](void*) { *total -= counted; });
+  auto place = Places::onRelease([total = countedBytes_, counted] { *total -= counted; });
   if (!fits) return nullptr;
   auto& pool = *pools_.at(std::bit_width((counted - 1) / kFileBytesLeast));
   return std::make_shared<Transfer>(pool.take(), std::move(place));

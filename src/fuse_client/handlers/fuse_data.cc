@@ -58,15 +58,6 @@ struct KernelRead {
   std::optional<uint32_t> refreshedFor;  // settingsOf() at its last refresh of the size
 };
 
-void startRead(KernelRead&& started);
-
-void repeatRead(KernelRead&& started, TransferPtr transfer) {
-  if (!transfer) return started.request->error(EINTR);
-  transfer->rewind();
-  started.read.transfer = std::move(transfer);
-  startRead(std::move(started));
-}
-
 // A short read corrects a size that is too large in the kernel, but only the first to finish among
 // those in flight. So a read-ahead that lies beyond the end of the file fails, as does one that the
 // kernel may ignore (InheritedSizes). The kernel asks again for the pages that it needs. A read of
@@ -84,31 +75,29 @@ bool failsForStaleSize(const KernelRead& started, size_t bytes) {
 }
 
 // The kernel's size may be too large if the file was truncated while open, and it is too large if
-// the kernel reads a page beyond the end. True: the read is repeated once that is corrected.
-bool refreshesSizeFirst(KernelRead& started, size_t bytes,
-                        const std::weak_ptr<Transfer>& transfer) {
+// the kernel reads a page beyond the end. True: the read is repeated after refreshSize().
+bool needsSizeRefresh(KernelRead& started, size_t bytes) {
   const size_t missing = started.read.buffer.size() - bytes;
   if (missing == 0 || started.request->mount().sizeRefresh().isDenied()) return false;
-  auto& inode = *started.file.inode;
-  const uint32_t settings = settingsOf(inode);
+  const uint32_t settings = settingsOf(*started.file.inode);
   if (started.refreshedFor &&
       (started.refreshedFor == settings || started.request->age() >= SizeRefresh::kTimeout))
     return false;
   if (missing < pageBytes() && started.pages->isSizeCurrent(settings)) return false;
+  started.refreshedFor = settings;
+  return true;
+}
+
+Task<> refreshSize(const KernelRead& started, size_t bytes) {
   auto& mount = started.request->mount();
   // An empty reply does not show where the file ends.
   const SizeRefresh::File file{.device = mount.records().mount().device,
-                               .node = mount.client().inodes().nodeOf(inode.id),
+                               .node = mount.client().inodes().nodeOf(started.file.inode->id),
                                .endBytes = bytes == 0 ? 0 : started.read.offsetBytes + bytes};
-  started.refreshedFor = settings;
-  auto held = transfer.lock();
-  if (held) held->rewind();  // so that it can be withdrawn meanwhile
-  auto repeat = [started = std::move(started), settings, held](bool done) mutable {
-    if (done) started.pages->noteSizeIsCurrent(settings);
-    if (!started.request->answered()) repeatRead(std::move(started), std::move(held));
-  };
-  mount.sizeRefresh().start(file, std::move(repeat));
-  return true;
+  started.read.transfer->rewind();  // so that it can be withdrawn meanwhile
+  const bool isCurrent = co_await awaitCallback<bool>(
+      [&](auto done) { mount.sizeRefresh().start(file, std::move(done)); });
+  if (isCurrent) started.pages->noteSizeIsCurrent(*started.refreshedFor);
 }
 
 // The loader maps a program or a shared library, and faults most of a small one in, in no order.
@@ -127,34 +116,40 @@ void prefetchIfProgram(Client& client, const InodePtr& inode, ReadAhead::Parts s
     client.readAhead().fetch(inode, {{bytes, sizeBytes - bytes}});
 }
 
-void startRead(KernelRead&& started) {
-  const auto request = started.request;
-  const auto file = started.file;
-  auto read = started.read;
-  // A withdrawn transfer must not outlive the operation.
-  const std::weak_ptr transfer = std::exchange(started.read.transfer, nullptr);
-  auto reply = [started = std::move(started), transfer](Result<ReadAhead::Parts> parts) mutable {
-    auto& request = *started.request;
+void failRead(const KernelRead& started, Errno error) {
+  auto& request = *started.request;
+  const FileRange range{started.read.offsetBytes, started.read.buffer.size()};
+  if (!started.fill.expired() && range.lengthBytes > pageBytes() &&
+      request.client().timesOutAfter(request.age()))
+    started.pages->noteTimeout(range, PageUse::Clock::now());
+  request.error(error.code());
+}
+
+// A read that fills the page cache is repeated until its data and the kernel's size are current.
+Task<> serveRead(KernelRead started) {
+  auto& request = *started.request;
+  for (;;) {
+    const auto parts = co_await ops::read(started.request, started.file, started.read);
+    if (!parts) co_return failRead(started, parts.error());
     auto fill = started.fill.lock();
-    if (!parts) {
-      const FileRange range{started.read.offsetBytes, started.read.buffer.size()};
-      if (fill && range.lengthBytes > pageBytes() && request.client().timesOutAfter(request.age()))
-        started.pages->noteTimeout(range, PageUse::Clock::now());
-      fill.reset();
-      return request.error(parts.error().code());
-    }
+    if (!fill) co_return request.read(*parts);
+
     size_t bytes = 0;
     for (const auto& part : *parts) bytes += part.iov_len;
-    if (fill && (failsForStaleSize(started, bytes) || refreshesSizeFirst(started, bytes, transfer)))
-      return;
-    if (fill && started.read.offsetBytes == 0)
+    if (failsForStaleSize(started, bytes)) co_return;
+    if (needsSizeRefresh(started, bytes)) {
+      fill.reset();
+      co_await refreshSize(started, bytes);
+      if (request.answered()) co_return;
+      continue;
+    }
+    if (started.read.offsetBytes == 0)
       prefetchIfProgram(request.client(), started.file.inode, *parts, bytes);
-    const bool current = !fill || started.pages->finishFill(*fill, PageUse::Clock::now());
+    const bool current = started.pages->finishFill(*fill, PageUse::Clock::now());
     fill.reset();
-    if (current) return request.read(*parts);
-    repeatRead(std::move(started), transfer.lock());
-  };
-  ops::read(request, file, std::move(read), std::move(reply));
+    if (current) co_return request.read(*parts);
+    started.read.transfer->rewind();
+  }
 }
 
 void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info* file) {
@@ -179,16 +174,16 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   if (!handle.cached && fills) streaming.noteMapped(*handle.file.inode);
   if (handle.streamed && !fills && !(file->flags & O_DIRECT)) streaming.noteRead(handle, size);
   const std::span buffer(transfer->memory(), range.lengthBytes);
-  startRead({.request = request,
-             .file = handle.file,
-             .read = {.offsetBytes = range.offsetBytes,
-                      .buffer = buffer,
-                      .flags = file->flags,
-                      .fillsPageCache = fills,
-                      .transfer = std::move(transfer),
-                      .retain = handle.retained},
-             .pages = handle.pages,
-             .fill = std::exchange(fill, nullptr)});
+  spawn(serveRead({.request = request,
+                   .file = handle.file,
+                   .read = {.offsetBytes = range.offsetBytes,
+                            .buffer = buffer,
+                            .flags = file->flags,
+                            .fillsPageCache = fills,
+                            .transfer = std::move(transfer),
+                            .retain = handle.retained},
+                   .pages = handle.pages,
+                   .fill = std::exchange(fill, nullptr)}));
 }
 
 // ---- writes ----
@@ -210,19 +205,23 @@ void replyToWrite(Request& request, Result<size_t> written) {
   request.written(*written);
 }
 
-Answer<size_t> replyAfterDroppingPages(const RequestPtr& request, const KernelHandle& handle,
-                                       const PageUse::Write& write) {
-  return [request, inode = handle.file.inode, pages = handle.pages, write](Result<size_t> written) {
-    auto& mount = request->mount();
-    // The kernel drops pages only after a write that it knows to have succeeded.
-    const bool kernelDrops =
-        mount.kernelFeatures().dropsWrittenPages && written && !request->answered();
-    const auto stale =
-        pages->finishWrite(write, mount.client().files().context().isAlone(inode), kernelDrops);
-    if (!stale) return replyToWrite(*request, written);
-    mount.invalidator().pages().invalidate(
-        inode->id, *stale, makeWaiter([request, written] { replyToWrite(*request, written); }));
-  };
+// `handle` is valid only until the first wait.
+Task<> serveWrite(RequestPtr request, const KernelHandle& handle, PageUse::Write use,
+                  ops::WriteRequest write) {
+  auto& mount = request->mount();
+  const InodePtr inode = handle.file.inode;
+  const auto pages = handle.pages;
+  const auto written = co_await ops::write(request, handle.file, std::move(write));
+  // The kernel drops pages only after a write that it knows to have succeeded.
+  const bool kernelDrops =
+      mount.kernelFeatures().dropsWrittenPages && written && !request->answered();
+  const bool isAlone = mount.client().files().context().isAlone(inode);
+  if (const auto stale = pages->finishWrite(use, isAlone, kernelDrops)) {
+    co_await untilReleased([&](const Waiter& next) {
+      mount.invalidator().pages().invalidate(inode->id, *stale, next);
+    });
+  }
+  replyToWrite(*request, written);
 }
 
 // Write-back of a mapping is never refused or given up, since its pages are not the caller's alone.
@@ -256,9 +255,8 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
     request->locksPages(
         handle.pages->hold(PageLock::kLastPage, {range.endBytes() - 1, 1}, PageUse::Clock::now()));
   }
-  ops::write(request, handle.file,
-             {range.offsetBytes, data, *mode, std::move(transfer), write.shields},
-             replyAfterDroppingPages(request, handle, write));
+  spawn(serveWrite(request, handle, write,
+                   {range.offsetBytes, data, *mode, std::move(transfer), write.shields}));
 }
 
 }  // namespace

@@ -270,7 +270,7 @@ void Request::holdOpen(const InodePtr& inode, const Answer<Done>& answer) {
   mount_.secondTries().keep(caller_, inode, answer);
 }
 
-std::shared_ptr<void> Request::admitRestoreWait() {
+Places::Place Request::admitRestoreWait() {
   return mount_.restoreWaits().admit(readsAhead_, ring_);
 }
 

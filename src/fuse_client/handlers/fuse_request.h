@@ -110,7 +110,7 @@ class Request final : public CallContext,
   // See SecondTries.
   bool isLastAttempt() override;
   void holdOpen(const InodePtr& inode, const Answer<Done>& answer) override;
-  std::shared_ptr<void> admitRestoreWait() override;
+  Places::Place admitRestoreWait() override;
 
   // Returns an answer that replies with the status.
   Answer<Done> replyWithStatus();

@@ -12,7 +12,7 @@ namespace {
 Places::Place countWait(Places::Place earlier, const RestoreWaits::Count& count, uint32_t limit) {
   if (!earlier) return nullptr;
   const bool fits = ++*count <= limit;
-  const Places::Place place(count.get(), [count, held = std::move(earlier)](void*) { --*count; });
+  const auto place = Places::onRelease([count, held = std::move(earlier)] { --*count; });
   return fits ? place : nullptr;
 }
 
@@ -25,7 +25,7 @@ RestoreWaits::Ring RestoreWaits::thisRing(uint32_t depth) {
 
 Places::Place RestoreWaits::admit(bool readsAhead, const Ring& ring) {
   if (*requests_ == 0) hasWarned_ = false;
-  auto place = countWait(requests_, requests_, kRequestsMax);
+  auto place = countWait(Places::onRelease([] {}), requests_, kRequestsMax);
   if (readsAhead) place = countWait(std::move(place), readAheads_, kReadAheadsMax);
   // Half of what reads and writes may take of a ring.
   if (ring.waits)

@@ -28,8 +28,8 @@ bool suitsReadOnlyVolume(rpc::bucket::Request::Reader request) {
   return kind == TaskKind::RESTORE || kind == TaskKind::PROBE;
 }
 
-Task<client::BucketReply> sendBucketCall(Call& call, uint16_t mdt, InodeId inode,
-                                         std::string request) {
+Task<Result<client::BucketReply>> sendBucketCall(Call& call, uint16_t mdt, InodeId inode,
+                                                 std::string request) {
   if (!call.client().knowsMdt(mdt)) co_return Errno(ENODEV);
   if (!call.mayChange() && !suitsReadOnlyVolume(BucketMessage<rpc::bucket::Request>(request).get()))
     co_return Errno(EROFS);

@@ -74,7 +74,7 @@ Result<uint32_t> planFill(const trainfs_agent_object& file, rpc::bucket::FillOut
   return layout->generation;
 }
 
-Task<Done> writeAndSync(Call& call, uint16_t mdt, std::vector<client::WritePiece> pieces) {
+Task<Status> writeAndSync(Call& call, uint16_t mdt, std::vector<client::WritePiece> pieces) {
   if (pieces.empty()) co_return Done{};
   std::vector<client::ObjectRef> objects;
   objects.reserve(pieces.size());
@@ -100,7 +100,7 @@ Task<Done> writeAndSync(Call& call, uint16_t mdt, std::vector<client::WritePiece
   co_return Done{};
 }
 
-Task<std::string> askAboutFills(Call& call, uint16_t mdt, std::string request) {
+Task<Result<std::string>> askAboutFills(Call& call, uint16_t mdt, std::string request) {
   auto replied = call.reply<client::BucketReply>();
   client::bucketCall(call.client().mds(), mdt, kNoInode, call.identity(), std::move(request),
                      replied.callback());
@@ -110,7 +110,7 @@ Task<std::string> askAboutFills(Call& call, uint16_t mdt, std::string request) {
   co_return std::move(reply->message);
 }
 
-Task<Done> restoreTogether(Call& call, RestoredFiles files) {
+Task<Status> restoreTogether(Call& call, RestoredFiles files) {
   const uint16_t mdt = InodeId{files.front().inode}.birthMdt();
   if (!call.client().knowsMdt(mdt)) co_return Errno(ENODEV);
   if (!call.mayChange()) co_return Errno(EROFS);

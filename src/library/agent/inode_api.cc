@@ -26,7 +26,7 @@ bool mayExist(const Call& call, InodeId inode) {
   return inode != kNoInode && call.client().knowsMdt(inode.birthMdt());
 }
 
-// Runs act(call), which returns a Task<T>.
+// Runs act(call), which returns a Task<Result<T>>.
 template <typename T, typename Act>
 Result<T> runOnInode(const trainfs_volume& volume, InodeId inode, const Act& act) {
   return runCall<T>(volume.actor(), [&](Call& call) {
@@ -34,11 +34,11 @@ Result<T> runOnInode(const trainfs_volume& volume, InodeId inode, const Act& act
   });
 }
 
-Task<Found> findByNumber(Call& call, InodeId inode) {
+Task<Result<Found>> findByNumber(Call& call, InodeId inode) {
   return call.refresh(call.client().inodes().obtain(inode));
 }
 
-Task<FilePtr> openByNumber(Call& call, InodeId inode, int flags) {
+Task<Result<FilePtr>> openByNumber(Call& call, InodeId inode, int flags) {
   if (const auto writable = call.mayChange(); !writable && (flags & O_ACCMODE) != O_RDONLY)
     co_return writable.error();
   auto file = co_await openInode(call, inode, flags);
@@ -51,7 +51,7 @@ Task<FilePtr> openByNumber(Call& call, InodeId inode, int flags) {
 }
 
 // None if the name does not exist.
-Task<Found> findEntry(Call& call, InodeId directory, std::string name) {
+Task<Result<Found>> findEntry(Call& call, InodeId directory, std::string name) {
   if (name.empty() || name == "." || name == ".." || name.find('/') != std::string::npos)
     co_return Errno(EINVAL);
   call.session().keepDirectory(
@@ -60,7 +60,8 @@ Task<Found> findEntry(Call& call, InodeId directory, std::string name) {
 }
 
 // ESTALE: another client has just created it.
-Task<InodeId> obtainDirectory(Call& call, InodeId parent, std::string name, SetAttrOp wanted) {
+Task<Result<InodeId>> obtainDirectory(Call& call, InodeId parent, std::string name,
+                                      SetAttrOp wanted) {
   const auto found = co_await findEntry(call, parent, name);
   if (!found) co_return found.error();
   if (*found && !S_ISDIR(found->attributes.mode)) co_return Errno(ENOTDIR);
@@ -93,7 +94,7 @@ client::CallPtr contextOfRoot(const Call& call) {
   return std::make_shared<client::CallContext>(call.client(), Identity{0, 0, {}}, 0);
 }
 
-Task<Done> removeSubdirectory(Call& call, client::RmdirOp op) {
+Task<Status> removeSubdirectory(Call& call, client::RmdirOp op) {
   if (const auto writable = call.mayChange(); !writable) co_return writable.error();
   const auto found = co_await findEntry(call, op.parent, op.name);
   if (!found) co_return found.error();
@@ -102,18 +103,18 @@ Task<Done> removeSubdirectory(Call& call, client::RmdirOp op) {
   co_return co_await replied;
 }
 
-Task<size_t> readEntriesAfter(Call& call, InodeId directory, uint64_t& cookie,
-                              std::span<trainfs_dirent> entries) {
+Task<Result<size_t>> readEntriesAfter(Call& call, InodeId directory, uint64_t& cookie,
+                                      std::span<trainfs_dirent> entries) {
   library::Listing listing(call.client(), directory, false);
   co_return co_await listing.read(call, cookie, entries);
 }
 
-Task<std::string> readFolderKey(Call& call, InodeId directory) {
+Task<Result<std::string>> readFolderKey(Call& call, InodeId directory) {
   std::string name = kFolderKeyXattr;
   co_return co_await call.start<std::string>(client::ops::getXattr, directory, std::move(name));
 }
 
-Task<Done> writeFolderKey(Call& call, InodeId directory, std::string key) {
+Task<Status> writeFolderKey(Call& call, InodeId directory, std::string key) {
   if (const auto writable = call.mayChange(); !writable) co_return writable.error();
   auto replied = call.reply<Done>();
   client::ops::setXattr(contextOfRoot(call),
@@ -122,7 +123,7 @@ Task<Done> writeFolderKey(Call& call, InodeId directory, std::string key) {
   co_return co_await replied;
 }
 
-Task<std::string> pathBelow(Call& call, InodeId inode, InodeId top) {
+Task<Result<std::string>> pathBelow(Call& call, InodeId inode, InodeId top) {
   for (NameCursor after;;) {
     auto replied = call.reply<NamesPage>();
     call.client().mds().names(inode, top, after, replied.callback());

@@ -23,19 +23,19 @@ int changeSubject(Subject subject, const Act& act, const Arguments&... arguments
   return guarded([&] { return returnCode(runOn<Done>(subject, act, arguments...)); });
 }
 
-Task<Done> mayAccess(Call& call, const Found& found, int mode) {
+Task<Status> mayAccess(Call& call, const Found& found, int mode) {
   if (const auto allowed = co_await call.may(found, mode); !allowed) co_return allowed;
   co_return (mode & W_OK) != 0 ? call.mayChange() : Done{};
 }
 
-Task<Done> truncateByPath(Call& call, const Found& found, uint64_t sizeBytes) {
+Task<Status> truncateByPath(Call& call, const Found& found, uint64_t sizeBytes) {
   const uint32_t mode = found.attributes.mode;
   if (!S_ISREG(mode)) co_return Errno(S_ISDIR(mode) ? EISDIR : EINVAL);
   if (const auto allowed = co_await call.may(found, kMayWrite); !allowed) co_return allowed;
   co_return co_await changeSize(call, found, sizeBytes);
 }
 
-Task<Done> exportTotals(Call& call, const Found& found, trainfs_totals* result) {
+Task<Status> exportTotals(Call& call, const Found& found, trainfs_totals* result) {
   if (!S_ISDIR(found.attributes.mode)) co_return Errno(ENOTDIR);
   if (const auto allowed = co_await call.may(found, kMayRead); !allowed) co_return allowed;
   const auto report = co_await call.start<TotalsReport>(client::ops::getTotals, found.id(), true);

@@ -16,7 +16,7 @@ struct trainfs_batch {  // NOLINT(readability-identifier-naming): a C interface
 
 namespace {
 
-// Runs act(call, file), which returns a Task<T>.
+// Runs act(call, file), which returns a Task<Result<T>>.
 template <typename T, typename Act>
 int64_t useFile(trainfs_file* file, const Act& act) {
   if (file == nullptr) return -EFAULT;

@@ -23,7 +23,7 @@ Result<size_t> copyOut(const Result<std::string>& value, void* buffer, size_t si
   return value->copy(static_cast<char*>(buffer), size);
 }
 
-Task<Found> findSubject(Call& call, Subject subject) {
+Task<Result<Found>> findSubject(Call& call, Subject subject) {
   if (subject.file != nullptr)
     return call.refresh(call.client().inodes().obtain(subject.file->inode));
   return find(call, subject.path, subject.flags != 0 ? LastLink::kKeep : LastLink::kFollow);

@@ -48,7 +48,7 @@ int64_t returnCode(const Result<T>& result) {
 // For functions that fill a buffer.
 Result<size_t> copyOut(const Result<std::string>& value, void* buffer, size_t size);
 
-// Runs make(call), which returns a Task<T>, on this thread.
+// Runs make(call), which returns a Task<Result<T>>, on this thread.
 template <typename T, typename Make>
 Result<T> runCall(const Actor& actor, const Make& make) {
   const auto session = actor.connection->session();
@@ -62,7 +62,7 @@ Result<T> runCall(const Actor& actor, const Make& make) {
 }
 
 template <typename T, typename Make>
-Task<T> countedAndRetried(Call& call, const Make& make) {
+Task<Result<T>> countedAndRetried(Call& call, const Make& make) {
   client::CallEvent event{.kind = client::CallEvent::Kind::kMetadata};
   if (const auto admitted = co_await call.admit(event); !admitted) co_return admitted.error();
   auto result = co_await retryStale<T>([&] { return make(call); });
@@ -83,7 +83,7 @@ struct Subject {
   const char* path = nullptr;
   int flags = 0;
 };
-Task<Found> findSubject(Call& call, Subject subject);
+Task<Result<Found>> findSubject(Call& call, Subject subject);
 
 }  // namespace trainfs::library
 
@@ -112,13 +112,14 @@ struct trainfs_file {
 namespace trainfs::library {
 
 template <typename T, typename Act, typename... Arguments>
-Task<T> actOnSubject(Call& call, Subject subject, const Act& act, const Arguments&... arguments) {
+Task<Result<T>> actOnSubject(Call& call, Subject subject, const Act& act,
+                             const Arguments&... arguments) {
   const auto found = co_await findSubject(call, subject);
   if (!found) co_return found.error();
   co_return co_await act(call, *found, arguments...);
 }
 
-// Runs act(call, found, arguments...), which returns a Task<T>.
+// Runs act(call, found, arguments...), which returns a Task<Result<T>>.
 template <typename T, typename Act, typename... Arguments>
 Result<T> runOn(Subject subject, const Act& act, const Arguments&... arguments) {
   if (subject.file == nullptr && (subject.volume == nullptr || subject.path == nullptr))
@@ -141,7 +142,7 @@ int readSubject(Subject subject, void* buffer, size_t size, const Arguments&... 
 
 // A task that is complete already.
 template <typename T>
-Task<T> ready(Result<T> result) {
+Task<Result<T>> ready(Result<T> result) {
   co_return result;
 }
 

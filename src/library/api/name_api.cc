@@ -39,7 +39,7 @@ int makeNodeAt(trainfs_volume* volume, const char* path, uint32_t mode, uint64_t
   });
 }
 
-Task<std::string> readLink(Call& call, const Found& found) {
+Task<Result<std::string>> readLink(Call& call, const Found& found) {
   if (!S_ISLNK(found.attributes.mode)) return ready<std::string>(Errno(EINVAL));
   return linkTarget(call, found.id());
 }

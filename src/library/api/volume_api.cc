@@ -39,7 +39,7 @@ void chooseKeyFile(Options& options) {
     options.keyFile = std::filesystem::absolute(options.keyFile, ignored);
 }
 
-Task<client::FsStats> fetchFsStats(Call& call, const Found& found) {
+Task<Result<client::FsStats>> fetchFsStats(Call& call, const Found& found) {
   co_return co_await call.start<client::FsStats>(client::ops::statfs, found.id());
 }
 

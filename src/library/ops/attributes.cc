@@ -18,7 +18,7 @@ trainfs_time exportedTime(Time time) {
   return {time.seconds, time.nanoseconds};
 }
 
-Task<Done> sendChange(Call& call, const Found& found, SetAttrOp op) {
+Task<Status> sendChange(Call& call, const Found& found, SetAttrOp op) {
   if (const auto writable = call.mayChange(); !writable) co_return writable;
   op.inode = found.id();
   const auto taken =
@@ -42,7 +42,7 @@ bool isDefaultAclOfFile(const Attributes& inode, const std::string& name) {
 }
 
 // `wanted` is kMayRead or kMayWrite.
-Task<Done> mayUseXattr(Call& call, const Found& found, std::string name, uint8_t wanted) {
+Task<Status> mayUseXattr(Call& call, const Found& found, std::string name, uint8_t wanted) {
   if (name.empty() || name.size() > kXattrNameBytesMax) co_return Errno(ERANGE);
   const Attributes& inode = found.attributes;
   const bool writes = wanted == kMayWrite;
@@ -83,13 +83,13 @@ struct trainfs_stat describe(const Found& found) {
   return result;
 }
 
-Task<Done> changeMode(Call& call, const Found& found, uint32_t mode) {
+Task<Status> changeMode(Call& call, const Found& found, uint32_t mode) {
   if (!call.owns(found.attributes)) co_return Errno(EPERM);
   if (!call.isInGroup(found.attributes.gid)) mode &= ~uint32_t{S_ISGID};
   co_return co_await sendChange(call, found, {.mask = kSetMode, .mode = mode & ALLPERMS});
 }
 
-Task<Done> changeOwner(Call& call, const Found& found, uint32_t uid, uint32_t gid) {
+Task<Status> changeOwner(Call& call, const Found& found, uint32_t uid, uint32_t gid) {
   SetAttrOp op{.uid = uid, .gid = gid};
   if (uid != kUnchangedId) op.mask |= kSetUid;
   if (gid != kUnchangedId) op.mask |= kSetGid;
@@ -101,7 +101,7 @@ Task<Done> changeOwner(Call& call, const Found& found, uint32_t uid, uint32_t gi
   co_return co_await sendChange(call, found, op);
 }
 
-Task<Done> changeTimes(Call& call, const Found& found, trainfs_time atime, trainfs_time mtime) {
+Task<Status> changeTimes(Call& call, const Found& found, trainfs_time atime, trainfs_time mtime) {
   SetAttrOp op;
   if (!addTime(atime, kSetAtime, kSetAtimeNow, op.atime, op.mask) ||
       !addTime(mtime, kSetMtime, kSetMtimeNow, op.mtime, op.mask))
@@ -114,19 +114,19 @@ Task<Done> changeTimes(Call& call, const Found& found, trainfs_time atime, train
   co_return co_await sendChange(call, found, op);
 }
 
-Task<Done> changeSize(Call& call, const Found& found, uint64_t sizeBytes) {
+Task<Status> changeSize(Call& call, const Found& found, uint64_t sizeBytes) {
   if (sizeBytes > kFileBytesMax) co_return Errno(EINVAL);
   const uint32_t mask = call.isRoot() ? kSetSize : kSetSize | kKillPrivileges;
   co_return co_await sendChange(call, found, {.mask = mask, .sizeBytes = sizeBytes});
 }
 
-Task<std::string> readXattr(Call& call, const Found& found, std::string name) {
+Task<Result<std::string>> readXattr(Call& call, const Found& found, std::string name) {
   if (const auto allowed = co_await mayUseXattr(call, found, name, kMayRead); !allowed)
     co_return allowed.error();
   co_return co_await call.start<std::string>(ops::getXattr, found.id(), std::move(name));
 }
 
-Task<Done> writeXattr(Call& call, const Found& found, SetXattrOp op) {
+Task<Status> writeXattr(Call& call, const Found& found, SetXattrOp op) {
   if (const auto allowed = co_await mayUseXattr(call, found, op.name, kMayWrite); !allowed)
     co_return allowed;
   if (isDefaultAclOfFile(found.attributes, op.name)) co_return Errno(EACCES);
@@ -134,14 +134,14 @@ Task<Done> writeXattr(Call& call, const Found& found, SetXattrOp op) {
   co_return co_await call.start<Done>(ops::setXattr, std::move(op));
 }
 
-Task<Done> removeXattr(Call& call, const Found& found, std::string name) {
+Task<Status> removeXattr(Call& call, const Found& found, std::string name) {
   if (const auto allowed = co_await mayUseXattr(call, found, name, kMayWrite); !allowed)
     co_return allowed;
   if (isDefaultAclOfFile(found.attributes, name)) co_return Done{};
   co_return co_await call.start<Done>(ops::removeXattr, RemoveXattrOp{found.id(), std::move(name)});
 }
 
-Task<std::string> listXattrs(Call& call, const Found& found) {
+Task<Result<std::string>> listXattrs(Call& call, const Found& found) {
   const auto names = co_await call.start<std::vector<std::string>>(ops::listXattrs, found.id());
   if (!names) co_return names.error();
   std::string list;

@@ -12,11 +12,11 @@ namespace trainfs::library {
 void Batch::start() {
   const size_t count = readers_ = std::min(reads_.size(), kReadersMax);
   const auto work = call_.session().backgroundWork();
-  for (size_t i = 0; i < count; ++i) runReader(work, shared_from_this());
+  for (size_t i = 0; i < count; ++i) spawn(runReader(work, shared_from_this()));
 }
 
 // The session outlives `work`, and so the batch, whose files it may have to close.
-Detached Batch::runReader(std::shared_ptr<void> work, std::shared_ptr<Batch> batch) {
+Task<> Batch::runReader(std::shared_ptr<void> work, std::shared_ptr<Batch> batch) {
   co_await batch->call_.loop().enter();
   while (BatchedRead* read = batch->takeNext()) {
     read->result = co_await retryStale<size_t>([&] { return batch->perform(*read); });
@@ -35,7 +35,7 @@ BatchedRead* Batch::takeNext() {
 }
 
 // Null if only the size is wanted.
-Task<FilePtr> Batch::openForRead(BatchedRead& read) {
+Task<Result<FilePtr>> Batch::openForRead(BatchedRead& read) {
   const auto found = co_await find(call_, read.path);
   if (!found) co_return found.error();
   if (const auto allowed = co_await mayOpen(call_, *found, O_RDONLY); !allowed)
@@ -45,7 +45,7 @@ Task<FilePtr> Batch::openForRead(BatchedRead& read) {
   co_return co_await openInode(call_, found->id(), O_RDONLY);
 }
 
-Task<size_t> Batch::perform(BatchedRead& read) {
+Task<Result<size_t>> Batch::perform(BatchedRead& read) {
   const client::IdleGate::Use use(call_.client().idleGate());
   if (use.mustWait()) {
     if (const auto woken = co_await call_.wakeSessions(); !woken) co_return woken.error();
@@ -75,15 +75,17 @@ Task<size_t> Batch::perform(BatchedRead& read) {
   co_return done;
 }
 
-Task<size_t> Batch::readPart(const OpenedFile& file, uint64_t offsetBytes,
-                             std::span<std::byte> buffer) {
+Task<Result<size_t>> Batch::readPart(const OpenedFile& file, uint64_t offsetBytes,
+                                     std::span<std::byte> buffer) {
   const auto transfer = std::make_shared<client::Transfer>(nullptr, nullptr);
-  std::unique_lock lock(mutex_);
-  if (isCancelled_) co_return Errno(ECANCELED);
-  const auto entry = transfers_.insert(transfers_.end(), transfer);
-  lock.unlock();
+  decltype(transfers_)::iterator entry;
+  {
+    const std::lock_guard lock(mutex_);
+    if (isCancelled_) co_return Errno(ECANCELED);
+    entry = transfers_.insert(transfers_.end(), transfer);
+  }
   const auto bytes = co_await readOnce(call_, file, {offsetBytes, buffer, false, transfer});
-  lock.lock();
+  const std::lock_guard lock(mutex_);
   transfers_.erase(entry);
   if (isCancelled_) changed_.notify_all();
   co_return bytes;

@@ -40,11 +40,12 @@ class Batch : public std::enable_shared_from_this<Batch> {
   // They hide the latency of the servers, and bound what one batch has in flight.
   static constexpr size_t kReadersMax = 128;
 
-  static Detached runReader(std::shared_ptr<void> work, std::shared_ptr<Batch> batch);
+  static Task<> runReader(std::shared_ptr<void> work, std::shared_ptr<Batch> batch);
   BatchedRead* takeNext();
-  Task<size_t> perform(BatchedRead& read);
-  Task<FilePtr> openForRead(BatchedRead& read);
-  Task<size_t> readPart(const OpenedFile& file, uint64_t offsetBytes, std::span<std::byte> buffer);
+  Task<Result<size_t>> perform(BatchedRead& read);
+  Task<Result<FilePtr>> openForRead(BatchedRead& read);
+  Task<Result<size_t>> readPart(const OpenedFile& file, uint64_t offsetBytes,
+                                std::span<std::byte> buffer);
 
   Call call_;
   std::vector<BatchedRead> reads_;

@@ -39,14 +39,14 @@ client::CallPtr Call::context() const {
   return std::make_shared<client::CallContext>(client(), identity_, umask_);
 }
 
-Task<Done> Call::wakeSessions() {
+Task<Status> Call::wakeSessions() {
   auto replied = reply<Done>();
   client().mds().wake();
   client().idleGate().whenOpen([callback = replied.callback()] { callback(Done{}); });
   co_return co_await replied;
 }
 
-Task<Found> Call::refresh(InodePtr inode) {
+Task<Result<Found>> Call::refresh(InodePtr inode) {
   Pin pin(client().inodes(), std::move(inode));
   auto replied = reply<client::Inodes::Taken>();
   client().files().attributes().getOrEstimate(pin.get(), replied.callback());
@@ -60,7 +60,7 @@ Status Call::mayChange() const {
   return Done{};
 }
 
-Task<Done> Call::may(const Found& found, uint8_t wanted) {
+Task<Status> Call::may(const Found& found, uint8_t wanted) {
   const Attributes& inode = found.attributes;
   std::string acl;
   if ((inode.acls & kHasAccessAcl) != 0 && !owns(inode)) {
@@ -77,7 +77,7 @@ Task<Done> Call::may(const Found& found, uint8_t wanted) {
   co_return Done{};
 }
 
-Task<Done> Call::admit(CallEvent& event) {
+Task<Status> Call::admit(CallEvent& event) {
   event.begun = CallEvent::Clock::now();
   auto& limiter = client().activity().limiter();
   const bool transfers =

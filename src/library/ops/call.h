@@ -7,7 +7,7 @@
 
 #include "client/activity/caller.h"
 #include "client/ops/call_context.h"
-#include "library/base/task.h"
+#include "library/base/loop.h"
 #include "library/ops/session.h"
 #include "protocol/permissions.h"
 
@@ -50,10 +50,10 @@ class Call {
   }
 
   // Await it before anything else if IdleGate::Use::mustWait(). It takes a few seconds at most.
-  Task<Done> wakeSessions();
+  Task<Status> wakeSessions();
 
   // The inode with its present attributes.
-  Task<Found> refresh(InodePtr inode);
+  Task<Result<Found>> refresh(InodePtr inode);
 
   // ---- permissions, as Linux checks them ----
   bool isRoot() const { return identity_.uid == 0; }
@@ -61,11 +61,11 @@ class Call {
   bool isInGroup(uint32_t group) const { return isRoot() || credentials().isInGroup(group); }
   Status mayChange() const;  // EROFS
   // EACCES unless the mode and the ACL grant all of `wanted`: kMayRead and so on.
-  Task<Done> may(const Found& found, uint8_t wanted);
+  Task<Status> may(const Found& found, uint8_t wanted);
 
   // ---- accounting, for `tfs top` and `tfs qos` ----
   // Waits for as long as the limits demand, and starts the event's clock.
-  Task<Done> admit(client::CallEvent& event);
+  Task<Status> admit(client::CallEvent& event);
   void count(client::CallEvent& event);
 
  private:

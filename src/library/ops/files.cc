@@ -39,7 +39,7 @@ bool mayReuse(const Call& call, const Place& place) {
 }
 
 // ESTALE: another client has just created it.
-Task<FilePtr> createFile(Call& call, const Place& place, int flags, uint32_t mode) {
+Task<Result<FilePtr>> createFile(Call& call, const Place& place, int flags, uint32_t mode) {
   if (const auto allowed = co_await mayCreate(call, place); !allowed) co_return allowed.error();
   auto created = co_await call.start<ops::CreatedFile>(ops::create, place.parent().id(), place.name,
                                                        mode, flags);
@@ -57,8 +57,8 @@ size_t gather(client::ReadAhead::Parts parts, std::span<std::byte> buffer) {
   return bytes;
 }
 
-Task<size_t> writeOnce(Call& call, const OpenedFile& file, uint64_t offsetBytes,
-                       std::span<const std::byte> data) {
+Task<Result<size_t>> writeOnce(Call& call, const OpenedFile& file, uint64_t offsetBytes,
+                               std::span<const std::byte> data) {
   const auto context = call.context();
   const auto mode = ops::chooseWriteMode(
       *context, file.handle(), {.flags = file.flags(), .clearsPrivileges = !call.isRoot()},
@@ -79,7 +79,7 @@ Task<size_t> writeOnce(Call& call, const OpenedFile& file, uint64_t offsetBytes,
 
 }  // namespace
 
-Task<Done> mayOpen(Call& call, const Found& found, int flags) {
+Task<Status> mayOpen(Call& call, const Found& found, int flags) {
   const uint32_t mode = found.attributes.mode;
   if ((flags & O_DIRECTORY) != 0 && !S_ISDIR(mode)) co_return Errno(ENOTDIR);
   if (S_ISLNK(mode)) co_return Errno(ELOOP);
@@ -92,13 +92,13 @@ Task<Done> mayOpen(Call& call, const Found& found, int flags) {
   co_return Done{};
 }
 
-Task<FilePtr> openInode(Call& call, InodeId inode, int flags) {
+Task<Result<FilePtr>> openInode(Call& call, InodeId inode, int flags) {
   auto handle = co_await call.start<ops::FileHandle>(ops::open, inode, flags);
   if (!handle) co_return client::isGone(handle.errnoOrZero()) ? Errno(ESTALE) : handle.error();
   co_return std::make_shared<OpenedFile>(call.client(), *std::move(handle), flags);
 }
 
-Task<FilePtr> openPath(Call& call, std::string path, int flags, uint32_t mode) {
+Task<Result<FilePtr>> openPath(Call& call, std::string path, int flags, uint32_t mode) {
   const bool creates = (flags & O_CREAT) != 0, isExclusive = creates && (flags & O_EXCL) != 0;
   if ((flags & (O_PATH | ops::kOpenToExecute)) != 0 || (flags & O_TMPFILE) == O_TMPFILE ||
       (flags & O_ACCMODE) == O_ACCMODE || (creates && (flags & O_DIRECTORY) != 0))
@@ -123,7 +123,7 @@ Task<FilePtr> openPath(Call& call, std::string path, int flags, uint32_t mode) {
   co_return file;
 }
 
-Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read) {
+Task<Result<size_t>> readOnce(Call& call, const OpenedFile& file, FileRead read) {
   if ((file.flags() & O_ACCMODE) == O_WRONLY) co_return Errno(EBADF);
   if (read.offsetBytes > kFileBytesMax - read.buffer.size()) co_return Errno(EINVAL);
   CallEvent event{
@@ -154,8 +154,8 @@ Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read) {
   co_return bytes;
 }
 
-Task<size_t> readFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
-                      std::span<std::byte> buffer) {
+Task<Result<size_t>> readFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
+                              std::span<std::byte> buffer) {
   const bool usesMemory =
       buffer.size() < kLargeReadBytes || call.client().readAhead().hasMemoryCache();
   size_t done = 0;
@@ -169,8 +169,8 @@ Task<size_t> readFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
   co_return done;
 }
 
-Task<size_t> writeFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
-                       std::span<const std::byte> data) {
+Task<Result<size_t>> writeFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
+                               std::span<const std::byte> data) {
   if ((file.flags() & O_APPEND) != 0) offsetBytes = 0;
   if (data.size() > kFileBytesMax || offsetBytes > kFileBytesMax - data.size())
     co_return Errno(EFBIG);
@@ -185,14 +185,14 @@ Task<size_t> writeFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
   co_return done;
 }
 
-Task<Done> allocate(Call& call, const OpenedFile& file, int mode, FileRange range) {
+Task<Status> allocate(Call& call, const OpenedFile& file, int mode, FileRange range) {
   if (range.lengthBytes == 0 || range.lengthBytes > kFileBytesMax) co_return Errno(EINVAL);
   if (!file.handle().writing) co_return Errno(EBADF);
   if (range.offsetBytes > kFileBytesMax - range.lengthBytes) co_return Errno(EFBIG);
   co_return co_await call.start<Done>(ops::allocate, file.inode(), mode, range);
 }
 
-Task<Done> syncFile(Call& call, const OpenedFile& file) {
+Task<Status> syncFile(Call& call, const OpenedFile& file) {
   CallEvent event{
       .kind = CallEvent::Kind::kSync, .file = file.inode()->id, .begun = CallEvent::Clock::now()};
   const auto synced = co_await call.start<Done>(ops::sync, file.handle());
@@ -200,7 +200,7 @@ Task<Done> syncFile(Call& call, const OpenedFile& file) {
   co_return synced;
 }
 
-Task<Done> flushFile(Call& call, const OpenedFile& file) {
+Task<Status> flushFile(Call& call, const OpenedFile& file) {
   auto replied = call.reply<Done>();
   call.client().files().syncs().flush(file.inode(), file.handle().writing, file.handle().losses,
                                       replied.callback());

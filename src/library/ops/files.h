@@ -38,10 +38,10 @@ using FilePtr = std::shared_ptr<OpenedFile>;
 inline constexpr size_t kReadBytesMax = 32 * kMiB;
 
 // The checks of open(2) for a file that exists.
-Task<Done> mayOpen(Call& call, const Found& found, int flags);
-Task<FilePtr> openPath(Call& call, std::string path, int flags, uint32_t mode);
+Task<Status> mayOpen(Call& call, const Found& found, int flags);
+Task<Result<FilePtr>> openPath(Call& call, std::string path, int flags, uint32_t mode);
 // Without a permission check, and without creating or truncating it.
-Task<FilePtr> openInode(Call& call, InodeId inode, int flags);
+Task<Result<FilePtr>> openInode(Call& call, InodeId inode, int flags);
 
 struct FileRead {
   uint64_t offsetBytes = 0;
@@ -49,13 +49,13 @@ struct FileRead {
   bool readsAhead = false;
   client::TransferPtr transfer = {};  // lets another thread withdraw the read
 };
-Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read);
-Task<size_t> readFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
-                      std::span<std::byte> buffer);
-Task<size_t> writeFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
-                       std::span<const std::byte> data);
-Task<Done> allocate(Call& call, const OpenedFile& file, int mode, FileRange range);
-Task<Done> syncFile(Call& call, const OpenedFile& file);
-Task<Done> flushFile(Call& call, const OpenedFile& file);  // what close(2) waits for
+Task<Result<size_t>> readOnce(Call& call, const OpenedFile& file, FileRead read);
+Task<Result<size_t>> readFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
+                              std::span<std::byte> buffer);
+Task<Result<size_t>> writeFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
+                               std::span<const std::byte> data);
+Task<Status> allocate(Call& call, const OpenedFile& file, int mode, FileRange range);
+Task<Status> syncFile(Call& call, const OpenedFile& file);
+Task<Status> flushFile(Call& call, const OpenedFile& file);  // what close(2) waits for
 
 }  // namespace trainfs::library

@@ -52,7 +52,8 @@ Listing::Listing(Client& client, InodeId directory, bool withStat)
       withStat_(withStat),
       reader_(std::make_shared<DirectoryReader>(client, directory, 0)) {}
 
-Task<size_t> Listing::read(Call& call, uint64_t& cookie, std::span<trainfs_dirent> entries) {
+Task<Result<size_t>> Listing::read(Call& call, uint64_t& cookie,
+                                   std::span<trainfs_dirent> entries) {
   size_t count = 0;
   while (count == 0) {
     NameCollector collector(call.client().inodes(), entries.size());
@@ -85,7 +86,7 @@ Task<size_t> Listing::read(Call& call, uint64_t& cookie, std::span<trainfs_diren
   co_return count;
 }
 
-Task<InodeId> findListable(Call& call, std::string path, bool withStat) {
+Task<Result<InodeId>> findListable(Call& call, std::string path, bool withStat) {
   const auto found = co_await find(call, std::move(path));
   if (!found) co_return found.error();
   if (!S_ISDIR(found->attributes.mode)) co_return Errno(ENOTDIR);

@@ -19,7 +19,7 @@ class Listing {
   Listing& operator=(const Listing&) = delete;
 
   // Fills in entries that follow `cookie`, and advances it. 0: the end.
-  Task<size_t> read(Call& call, uint64_t& cookie, std::span<trainfs_dirent> entries);
+  Task<Result<size_t>> read(Call& call, uint64_t& cookie, std::span<trainfs_dirent> entries);
 
  private:
   const InodeId directory_;
@@ -28,6 +28,6 @@ class Listing {
 };
 
 // The directory at `path`, if the user may list it.
-Task<InodeId> findListable(Call& call, std::string path, bool withStat);
+Task<Result<InodeId>> findListable(Call& call, std::string path, bool withStat);
 
 }  // namespace trainfs::library

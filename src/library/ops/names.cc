@@ -16,7 +16,7 @@ bool isDirectory(const Found& found) {
   return found && S_ISDIR(found.attributes.mode);
 }
 
-Task<Done> mayRemove(Call& call, const Place& place, bool asDirectory) {
+Task<Status> mayRemove(Call& call, const Place& place, bool asDirectory) {
   const auto allowed = co_await mayCreate(call, place);
   if (!allowed) co_return allowed;
   if (isStickyFor(call, place.parent().attributes) && !call.owns(place.target.attributes))
@@ -26,7 +26,7 @@ Task<Done> mayRemove(Call& call, const Place& place, bool asDirectory) {
 }
 
 // A place whose name does not exist yet.
-Task<Place> resolveNew(Call& call, std::string path, bool forDirectory) {
+Task<Result<Place>> resolveNew(Call& call, std::string path, bool forDirectory) {
   auto place = co_await resolve(call, std::move(path), LastLink::kEntry);
   if (place && place->target) co_return Errno(EEXIST);
   if (place && place->endsWithSlash && !forDirectory) co_return Errno(ENOENT);
@@ -34,7 +34,7 @@ Task<Place> resolveNew(Call& call, std::string path, bool forDirectory) {
 }
 
 // The client remembers a new inode until it is released.
-Task<Done> awaitEntry(Call& call, Reply<ops::Entry> replied) {
+Task<Status> awaitEntry(Call& call, Reply<ops::Entry> replied) {
   auto entry = co_await replied;
   if (!entry) co_return entry.error();
   const Pin pin(call.client().inodes(), std::move(entry->inode));
@@ -42,7 +42,7 @@ Task<Done> awaitEntry(Call& call, Reply<ops::Entry> replied) {
   co_return Done{};
 }
 
-Task<Done> mayLinkTo(Call& call, const Found& file) {
+Task<Status> mayLinkTo(Call& call, const Found& file) {
   if (!call.session().protections().hardlinks || call.owns(file.attributes)) co_return Done{};
   if (!isLinkableByOthers(file.attributes.mode)) co_return Errno(EPERM);
   const auto allowed = co_await call.may(file, kMayRead | kMayWrite);
@@ -67,7 +67,7 @@ Status checkRename(const Place& from, const Place& to, int flags) {
   return Done{};
 }
 
-Task<Done> mayRename(Call& call, const Place& from, const Place& to, bool exchanges) {
+Task<Status> mayRename(Call& call, const Place& from, const Place& to, bool exchanges) {
   auto allowed = co_await mayRemove(call, from, isDirectory(from.target));
   if (allowed && !to.target) allowed = co_await mayCreate(call, to);
   if (allowed && to.target)
@@ -82,12 +82,12 @@ Task<Done> mayRename(Call& call, const Place& from, const Place& to, bool exchan
 
 }  // namespace
 
-Task<Done> mayCreate(Call& call, const Place& place) {
+Task<Status> mayCreate(Call& call, const Place& place) {
   if (const auto writable = call.mayChange(); !writable) co_return writable;
   co_return co_await call.may(place.parent(), kMayWrite | kMayExecute);
 }
 
-Task<Done> makeNode(Call& call, std::string path, client::CreateOp op) {
+Task<Status> makeNode(Call& call, std::string path, client::CreateOp op) {
   const auto place = co_await resolveNew(call, std::move(path), S_ISDIR(op.mode));
   if (!place) co_return place.error();
   if (const auto allowed = co_await mayCreate(call, *place); !allowed) co_return allowed;
@@ -97,7 +97,7 @@ Task<Done> makeNode(Call& call, std::string path, client::CreateOp op) {
   co_return co_await awaitEntry(call, call.start<ops::Entry>(ops::makeNode, std::move(op)));
 }
 
-Task<Done> makeLink(Call& call, std::string existing, std::string path) {
+Task<Status> makeLink(Call& call, std::string existing, std::string path) {
   const auto file = co_await find(call, std::move(existing), LastLink::kKeep);
   if (!file) co_return file.error();
   const auto place = co_await resolveNew(call, std::move(path), false);
@@ -110,7 +110,7 @@ Task<Done> makeLink(Call& call, std::string existing, std::string path) {
   co_return co_await awaitEntry(call, call.start<ops::Entry>(ops::link, op));
 }
 
-Task<Done> removeFile(Call& call, std::string path) {
+Task<Status> removeFile(Call& call, std::string path) {
   const auto place = co_await resolve(call, std::move(path), LastLink::kEntry);
   if (!place) co_return place.error();
   if (!place->isEntry()) co_return Errno(EISDIR);
@@ -121,7 +121,7 @@ Task<Done> removeFile(Call& call, std::string path) {
                                       client::UnlinkOp{place->parent().id(), place->name});
 }
 
-Task<Done> removeDirectory(Call& call, std::string path) {
+Task<Status> removeDirectory(Call& call, std::string path) {
   const auto place = co_await resolve(call, std::move(path), LastLink::kEntry);
   if (!place) co_return place.error();
   if (place->name.empty()) co_return Errno(EBUSY);
@@ -133,7 +133,7 @@ Task<Done> removeDirectory(Call& call, std::string path) {
   co_return co_await call.start<Done>(ops::rmdir, op);
 }
 
-Task<Done> renameEntry(Call& call, std::string from, std::string to, int flags) {
+Task<Status> renameEntry(Call& call, std::string from, std::string to, int flags) {
   if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE) co_return Errno(EINVAL);
   const auto source = co_await resolve(call, std::move(from), LastLink::kEntry);
   if (!source) co_return source.error();

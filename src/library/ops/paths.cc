@@ -36,7 +36,7 @@ bool mayFollow(const Call& call, const Attributes& directory, const Attributes& 
 }
 
 // Replaces the link at `place` by its target, at the front of `rest`.
-Task<Done> followLink(Call& call, Place& place, std::string& rest) {
+Task<Status> followLink(Call& call, Place& place, std::string& rest) {
   if (rest.empty() && !mayFollow(call, place.parent().attributes, place.target.attributes))
     co_return Errno(EACCES);
   auto target = co_await linkTarget(call, place.target.id());
@@ -59,7 +59,7 @@ void stepInPlace(Place& place) {
 
 }  // namespace
 
-Task<Found> lookUp(Call& call, InodeId directory, std::string name) {
+Task<Result<Found>> lookUp(Call& call, InodeId directory, std::string name) {
   if (name.size() > kNameBytesMax) co_return Errno(ENAMETOOLONG);
   auto entry =
       co_await call.start<client::ops::Entry>(client::ops::lookup, directory, std::move(name));
@@ -69,13 +69,13 @@ Task<Found> lookUp(Call& call, InodeId directory, std::string name) {
   co_return found;
 }
 
-Task<std::string> linkTarget(Call& call, InodeId link) {
+Task<Result<std::string>> linkTarget(Call& call, InodeId link) {
   auto target = co_await call.start<std::string>(client::ops::readlink, link);
   if (client::isGone(target.errnoOrZero())) co_return Errno(ESTALE);
   co_return target;
 }
 
-Task<Place> resolve(Call& call, std::string path, LastLink lastLink) {
+Task<Result<Place>> resolve(Call& call, std::string path, LastLink lastLink) {
   if (path.empty()) co_return Errno(ENOENT);
   if (path.size() > kPathBytesMax) co_return Errno(ENAMETOOLONG);
   auto& inodes = call.client().inodes();
@@ -114,7 +114,7 @@ Task<Place> resolve(Call& call, std::string path, LastLink lastLink) {
   }
 }
 
-Task<Found> find(Call& call, std::string path, LastLink lastLink) {
+Task<Result<Found>> find(Call& call, std::string path, LastLink lastLink) {
   auto place = co_await resolve(call, std::move(path), lastLink);
   if (!place) co_return place.error();
   if (!place->target) co_return Errno(ENOENT);

@@ -29,17 +29,17 @@ struct Place {
   const Found& parent() const { return directories.back(); }
 };
 
-Task<Place> resolve(Call& call, std::string path, LastLink lastLink);
+Task<Result<Place>> resolve(Call& call, std::string path, LastLink lastLink);
 // The same for something that must exist.
-Task<Found> find(Call& call, std::string path, LastLink lastLink = LastLink::kFollow);
+Task<Result<Found>> find(Call& call, std::string path, LastLink lastLink = LastLink::kFollow);
 
 // None if the name does not exist. It checks no permission.
-Task<Found> lookUp(Call& call, InodeId directory, std::string name);
-Task<std::string> linkTarget(Call& call, InodeId link);
+Task<Result<Found>> lookUp(Call& call, InodeId directory, std::string name);
+Task<Result<std::string>> linkTarget(Call& call, InodeId link);
 
 // Runs make() again while it fails with ESTALE: another client has removed what it had found.
 template <typename T, typename Make>
-Task<T> retryStale(Make make) {
+Task<Result<T>> retryStale(Make make) {
   constexpr int kAttemptsMax = 32;
   for (int attempt = 1;; ++attempt) {
     auto result = co_await make();

@@ -11,7 +11,7 @@
 namespace trainfs::library {
 namespace {
 
-Task<std::shared_ptr<const Layout>> layoutOf(Call& call, const Found& file) {
+Task<Result<std::shared_ptr<const Layout>>> layoutOf(Call& call, const Found& file) {
   if (!S_ISREG(file.attributes.mode))
     co_return Errno(S_ISDIR(file.attributes.mode) ? EISDIR : EINVAL);
   if (client::seemsReleased(*file.inode())) {
@@ -77,8 +77,8 @@ bool hasCopies(const Layout& layout, uint32_t copies) {
 
 }  // namespace
 
-Task<size_t> locate(Call& call, const Found& file, uint64_t offsetBytes,
-                    std::span<trainfs_block> blocks) {
+Task<Result<size_t>> locate(Call& call, const Found& file, uint64_t offsetBytes,
+                            std::span<trainfs_block> blocks) {
   Client& client = call.client();
   const auto layout = co_await layoutOf(call, file);
   if (!layout) co_return layout.error();
@@ -92,7 +92,7 @@ Task<size_t> locate(Call& call, const Found& file, uint64_t offsetBytes,
   co_return count;
 }
 
-Task<Done> setCopies(Call& call, const Found& file, uint32_t copies, std::string& message) {
+Task<Status> setCopies(Call& call, const Found& file, uint32_t copies, std::string& message) {
   if (copies == 0 || copies > kCopiesMax) {
     message = "a file can have 1 to 3 copies";
     co_return Errno(EINVAL);

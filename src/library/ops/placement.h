@@ -10,10 +10,10 @@
 namespace trainfs::library {
 
 // See trainfs_locate().
-Task<size_t> locate(Call& call, const Found& file, uint64_t offsetBytes,
-                    std::span<trainfs_block> blocks);
+Task<Result<size_t>> locate(Call& call, const Found& file, uint64_t offsetBytes,
+                            std::span<trainfs_block> blocks);
 
 // It blocks its thread while it moves the data, so it must not run in a batch.
-Task<Done> setCopies(Call& call, const Found& file, uint32_t copies, std::string& message);
+Task<Status> setCopies(Call& call, const Found& file, uint32_t copies, std::string& message);
 
 }  // namespace trainfs::library

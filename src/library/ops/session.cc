@@ -169,7 +169,7 @@ Status Session::connect(bool withDiskCache, std::string& message) {
   const auto root = client_.chooseRoot(options_.source.directory, timeout, leaveIfBroken, message);
   if (!root) return root.error();
   const auto loop = std::make_shared<Loop>();
-  const auto uuid = loop->run([](Client& client, LoopPtr on) -> Task<std::string> {
+  const auto uuid = loop->run([](Client& client, LoopPtr on) -> Task<Result<std::string>> {
     Reply<std::string> reply(std::move(on));
     client.mds().uuid(reply.callback());
     co_return co_await reply;
@@ -201,7 +201,7 @@ Session::~Session() {
     sessions->all.erase(this);
   }
   if (backgroundThread_.joinable()) {
-    if (--backgroundUsers_ == 0) stopBackground();
+    if (--backgroundUsers_ == 0) spawn(stopBackground());
     backgroundThread_.join();
   }
   directories_.clear();
@@ -241,11 +241,11 @@ const LoopPtr& Session::background() {
 std::shared_ptr<void> Session::backgroundWork() {
   ++backgroundUsers_;
   return {nullptr, [this](void*) {
-            if (--backgroundUsers_ == 0) stopBackground();
+            if (--backgroundUsers_ == 0) spawn(stopBackground());
           }};
 }
 
-Detached Session::stopBackground() {
+Task<> Session::stopBackground() {
   co_await background_->enter();
   isBackgroundDone_ = true;
 }

@@ -10,8 +10,8 @@
 #include "client/base/clock_map.h"
 #include "client/client.h"
 #include "client/move/unsharer.h"
+#include "library/base/loop.h"
 #include "library/base/options.h"
-#include "library/base/task.h"
 
 namespace trainfs::library {
 
@@ -72,7 +72,7 @@ class Session {
   static constexpr size_t kDirectoriesMax = 64 * 1024;
 
   Status connect(bool withDiskCache, std::string& message);
-  Detached stopBackground();
+  Task<> stopBackground();
 
   const Options options_;
   const Protections protections_;

@@ -1,7 +1,5 @@
 #include "mds/readers/touch.h"
 
-#include <variant>
-
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/directory.h"
@@ -52,14 +50,9 @@ void touchPath(const View& view, InodeId inode) {
 }
 
 void touchOperation(const View& view, const Operation& op) {
-  const auto touch = [&](const auto& each) {
-    if constexpr (requires { touchNode(view, each.inode); }) touchNode(view, each.inode);
-    if constexpr (requires { touchEntry(view, each.parent, each.name); })
-      touchEntry(view, each.parent, each.name);
-    if constexpr (requires { touchEntry(view, each.newParent, each.newName); })
-      touchEntry(view, each.newParent, each.newName);
-  };
-  std::visit(touch, op);
+  const Footprint footprint = footprintOf(op);
+  if (footprint.namesInode()) touchNode(view, footprint.inode());
+  for (const auto& entry : footprint.entries()) touchEntry(view, entry.directory, entry.name());
 }
 
 // The loop reads little of what a batch creates, and that is next to the newest inodes.

@@ -90,7 +90,7 @@ Member::Member(MemberContext context)
       settling(reactor, kSettlingMax),
       resyncing(reactor, kResyncingMax),
       copyBuffers(reactor, kCopyBuffersMax) {
-  store.mustHaveRecord = [this](const ObjectId& object) { return marks.isSettled(object); };
+  store.setMustHaveRecord([this](const ObjectId& object) { return marks.isSettled(object); });
 }
 
 Member::TargetShare::TargetShare(Reactor& reactor)
@@ -542,7 +542,7 @@ Task<Result<Member::Restored>> Member::restoreFromPeers(ChainEpoch& epoch, Objec
       if (reply.error == ESTALE) co_return Errno(ESTALE);
       answered[position] = reply.error == 0 || reply.error == EIO;
       if (reply.error != 0) continue;
-      const auto restored = co_await store.restoreBlock(object, block, reply.data);
+      const auto restored = co_await store.scrubber().restoreBlock(object, block, reply.data);
       if (!restored) co_return restored.error();
       if (*restored) co_return Restored::kHere;
       if (position < epoch.serving) outcome = Restored::kOnlyElsewhere;

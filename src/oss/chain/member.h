@@ -79,7 +79,7 @@ Task<> sleepIn(Reactor& reactor, const ChainEpoch& epoch, std::chrono::microseco
 class Member : public MemberContext {
  public:
   explicit Member(MemberContext context);
-  ~Member() { store.mustHaveRecord = nullptr; }
+  ~Member() { store.setMustHaveRecord(nullptr); }
   Member(const Member&) = delete;
   Member& operator=(const Member&) = delete;
 

@@ -9,7 +9,7 @@
 #include <span>
 #include <vector>
 
-#include "oss/loop/task.h"
+#include "base/task.h"
 #include "trainfs/types.h"
 
 namespace trainfs::oss {

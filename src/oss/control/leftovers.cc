@@ -62,7 +62,7 @@ uint64_t Leftovers::forEach(const std::stop_token& stop,
 bool Leftovers::clean(const std::stop_token& stop, const ObjectId& object) {
   const auto status = workers_[workerOf(object, workers_.size())]->call<Status>(
       stop, [object, index = ost_.target.index](DataWorker& worker) {
-        return worker.store(*worker.findOst(index)).cleanLeftover(object);
+        return worker.store(*worker.findOst(index)).cleaner().cleanLeftover(object);
       });
   return status && status->ok();
 }

@@ -21,7 +21,8 @@ struct ScrubRepair {
   ScrubStep& step;
 
   Task<int> verify(BlockRange blocks) {
-    co_return (co_await worker.store(ost).verifyOnDisk(object, blocks, room)).errnoOrZero();
+    co_return (co_await worker.store(ost).scrubber().verifyOnDisk(object, blocks, room))
+        .errnoOrZero();
   }
 
   // The page cache may still have what the disk has lost. This also saves a single copy.
@@ -30,7 +31,7 @@ struct ScrubRepair {
     const auto slice = co_await store.read(object, {block * kBlockBytes, kBlockBytes}, room,
                                            ObjectStore::Reading::kVerified);
     if (!slice || slice->data.empty()) co_return false;
-    const auto restored = co_await store.restoreBlock(object, block, slice->data);
+    const auto restored = co_await store.scrubber().restoreBlock(object, block, slice->data);
     if (!restored || !*restored) co_return false;
     spdlog::warn("{}: object {}, block {}: rewritten from the page cache", worker.ost(ost).name,
                  objectIdHex(object), block);

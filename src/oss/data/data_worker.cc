@@ -167,7 +167,7 @@ void DataWorker::tick(std::chrono::steady_clock::time_point now) {
   }
   abandonStuckRequests();
   for (size_t i = 0; i < stores_.size(); ++i)
-    if (!osts_[i]->disk.failed) stores_[i]->tick();
+    if (!osts_[i]->disk.failed) stores_[i]->cleaner().tick();
   for (auto& lender : lenders_) lender.tick();
   for (auto& replicas : replicas_) replicas->tick();
   peerClient_.tick();
@@ -305,7 +305,7 @@ Task<std::vector<Status>> DataWorker::truncate(uint32_t ost, std::vector<Cut> cu
 
 Task<> DataWorker::cleanStores() {
   for (size_t i = 0; i < stores_.size(); ++i) {
-    if (co_await stores_[i]->cleanAll()) continue;
+    if (co_await stores_[i]->cleaner().cleanAll()) continue;
     osts_[i]->unclean = true;
     spdlog::warn("{}: {} dirty objects could not be flushed", osts_[i]->name,
                  stores_[i]->dirtyObjects() + stores_[i]->failedObjects());

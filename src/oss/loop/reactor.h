@@ -11,7 +11,7 @@
 #include <mutex>
 #include <vector>
 
-#include "oss/loop/task.h"
+#include "base/task.h"
 #include "trainfs/base/ring.h"
 
 namespace trainfs::oss {

@@ -1,5 +1,5 @@
-// Requests: read, write, punch, truncate, stat, seek. What happens to an object's sums is in
-// block_sums.cc.
+// Requests: read, write, punch, truncate, stat, seek, destroy. What happens to an object's sums is
+// in block_sums.cc.
 #include "oss/store/object_store.h"
 
 #include <fcntl.h>
@@ -33,65 +33,49 @@ uint64_t lastBlock(uint64_t sizeBytes) {
   return sizeBytes == 0 ? 0 : (sizeBytes - 1) / kBlockBytes;
 }
 
+// What is dirty keeps its descriptor, so there must be more of those.
+ObjectStoreLimits usable(ObjectStoreLimits limits) {
+  limits.dirtyObjects = std::min(limits.dirtyObjects, limits.descriptors * 3 / 4);
+  return limits;
+}
+
 }  // namespace
+
+ObjectStore::ObjectStore(Reactor& reactor, ObjectIndex& index, std::string directory,
+                         std::string name, const ObjectStoreLimits& limits)
+    : reactor_(reactor),
+      limits_(usable(limits)),
+      io_(reactor, index, std::move(directory), std::move(name)),
+      speculative_(preallocatesSpeculatively(io_.directory().c_str())) {}
 
 size_t ObjectStore::roomFor(FileRange range) {
   return blocksOf(range.endBytes()) * kBlockBytes - roundDown(range.offsetBytes);
 }
 
-Task<Result<size_t>> ObjectStore::readFully(int fd, uint64_t offsetBytes,
-                                            std::span<std::byte> room) {
-  size_t done = 0;
-  while (done < room.size()) {
-    int result = co_await disk_->operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_read(sqe, fd, room.data() + done, room.size() - done, offsetBytes + done);
-    });
-    if (result == -EINTR || result == -EAGAIN) continue;
-    if (result < 0) co_return Errno(-result);
-    if (result == 0) break;
-    done += result;
-  }
-  co_return done;
-}
-
-Task<Status> ObjectStore::writeFully(int fd, uint64_t offsetBytes,
-                                     std::span<const std::byte> data) {
-  while (!data.empty()) {
-    int result = co_await disk_->operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_write(sqe, fd, data.data(), data.size(), offsetBytes);
-    });
-    if (result == -EINTR || result == -EAGAIN) continue;
-    if (result <= 0) co_return Errno(result == 0 ? EIO : -result);
-    data = data.subspan(result);
-    offsetBytes += result;
-  }
-  co_return Done{};
-}
-
 Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
                                                    std::span<std::byte> room, Reading reading) {
-  Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object, OnSizeConflict::kLoad); !status)
+  Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object, OnSizeConflict::kLoad); !status)
     co_return status.error();
   if (object->missing()) co_return Slice{.missing = true};
   auto hold = co_await object->locks.take(Mode::kRead, blocksIn(range));
   if (object->missing()) co_return Slice{.missing = true};  // destroyed meanwhile
   if (object->conflictingBytes) {
     if (range.endBytes() > std::min(object->sizeBytes, *object->conflictingBytes))
-      co_return checkSize(*object).error();
+      co_return cache_.checkSize(*object).error();
     reading = Reading::kVerified;
   }
   uint64_t end = std::min(range.endBytes(), object->sizeBytes);
   if (range.offsetBytes >= end) co_return Slice{};
   FileRange wanted{range.offsetBytes, end - range.offsetBytes};
   BlockRange blocks = blocksIn(wanted);
-  if (auto status = ensureChunks(*object, blocks.first, blocks.end); !status)
+  if (auto status = checksums_.ensureChunks(*object, blocks.first, blocks.end); !status)
     co_return status.error();
   if (reading == Reading::kInPlace && maySendInPlace(*object, wanted)) {
     if (auto slice = inPlace(*object, wanted)) co_return std::move(*slice);
-    const bool loaded = co_await disk_->loadIntoCache(object->fd, wanted);
+    const bool loaded = co_await io_.disk().loadIntoCache(object->fd, wanted);
     // A sync may have let go of the checksums meanwhile.
-    if (auto status = ensureChunks(*object, blocks.first, blocks.end); !status)
+    if (auto status = checksums_.ensureChunks(*object, blocks.first, blocks.end); !status)
       co_return status.error();
     if (loaded)
       if (auto slice = inPlace(*object, wanted)) co_return std::move(*slice);
@@ -102,14 +86,15 @@ Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
   if (object->sums.get(blocks.first)) from = roundDown(from);
   uint64_t to = end;
   if (object->sums.get(blocks.end - 1)) to = std::min(blocks.end * kBlockBytes, object->sizeBytes);
-  auto bytes = co_await readFully(object->fd, from, room.first(to - from));
+  auto bytes = co_await io_.readFully(object->fd, from, room.first(to - from));
   if (!bytes || *bytes < to - from) {
-    spdlog::error("{}: object {}: cannot read {} bytes at offset {}: {}", name_, objectIdHex(id),
-                  to - from, from, bytes ? "file is too short" : strerror(bytes.error().code()));
+    spdlog::error("{}: object {}: cannot read {} bytes at offset {}: {}", io_.name(),
+                  objectIdHex(id), to - from, from,
+                  bytes ? "file is too short" : strerror(bytes.error().code()));
     co_return Errno(EIO);
   }
   // A sync may have let go of them meanwhile.
-  if (auto status = ensureChunks(*object, blocks.first, blocks.end); !status)
+  if (auto status = checksums_.ensureChunks(*object, blocks.first, blocks.end); !status)
     co_return status.error();
   co_return sumSlice(*object, wanted, {from, to - from}, room.first(to - from),
                      reading == Reading::kVerified);
@@ -134,7 +119,7 @@ std::optional<ObjectStore::Slice> ObjectStore::inPlace(Object& object, FileRange
     slice.sums.push_back(*sum);
   }
   if (!isCached(object.fd, wanted)) return std::nullopt;
-  slice.cached = {{std::make_shared<Pin>(*this, object), &object.fd}, wanted};
+  slice.cached = {{std::make_shared<Pin>(cache_, object), &object.fd}, wanted};
   return slice;
 }
 
@@ -157,7 +142,7 @@ Result<ObjectStore::Slice> ObjectStore::sumSlice(Object& object, FileRange wante
     bool whole = begin >= read.offsetBytes && blockEnd <= read.endBytes();
     bool asItIs = atRest && at == begin && pieceEnd == blockEnd;
     if (atRest && whole && (!asItIs || verify))
-      if (auto same = compare(object, block, sumOf(begin, blockEnd), *atRest); !same)
+      if (auto same = checksums_.compare(object, block, sumOf(begin, blockEnd), *atRest); !same)
         return same.error();
     slice.sums.push_back(asItIs ? *atRest : sumOf(at, pieceEnd));
     at = pieceEnd;
@@ -165,25 +150,15 @@ Result<ObjectStore::Slice> ObjectStore::sumSlice(Object& object, FileRange wante
   return slice;
 }
 
-// While too much is dirty, changes wait for the cleaner; not for what it cannot clean.
-Task<Status> ObjectStore::waitForRoom() {
-  while (dirtyCount_ >= limits_.dirtyObjects) {
-    urgent_ = true;
-    startCleaning();
-    if (cleaning_ == 0) co_return cleaningError_;
-    co_await cleaned_;
-  }
-  co_return Done{};
-}
-
 Task<Status> ObjectStore::write(ObjectId id, uint64_t offsetBytes, std::span<const std::byte> data,
                                 const uint64_t* pieceSums, Admission admission, Writing writing) {
   FileRange range{offsetBytes, data.size()};
-  if (auto status = co_await waitForRoom(); !status) co_return status;
-  Pin object(*this, stateOf(id));
-  if (object->presence == Object::Presence::kUnknown) co_await createIfNew(*object, admission);
+  if (auto status = co_await cleaner_.waitForRoom(); !status) co_return status;
+  Pin object(cache_, id);
+  if (object->presence == Object::Presence::kUnknown)
+    co_await cache_.createIfNew(*object, admission);
   while (true) {
-    if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+    if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
     // A write past the end changes the size, so it is alone from the old end on.
     bool grows = object->missing() || range.endBytes() > object->sizeBytes;
     BlockRange blocks = blocksIn(range);
@@ -203,25 +178,26 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
                                     std::span<const std::byte> data, const uint64_t* pieceSums,
                                     Admission admission, Writing writing) {
   if (object.missing()) {
-    if (auto status = mayChange(object, admission); !status) co_return status;
-    if (auto status = co_await create(object); !status) co_return status;
+    if (auto status = syncer_.mayChange(object, admission); !status) co_return status;
+    if (auto status = co_await cache_.create(object); !status) co_return status;
   }
   uint64_t changesFrom = std::min(range.offsetBytes, object.sizeBytes);
-  if (auto status = co_await verifyEdges(object, changesFrom, range.endBytes()); !status)
+  if (auto status = co_await checksums_.verifyEdges(object, changesFrom, range.endBytes()); !status)
     co_return status;
   if (range.offsetBytes > object.sizeBytes) co_await dropPreallocation(object, range.offsetBytes);
   BlockRange changed{changesFrom / kBlockBytes, blocksOf(range.endBytes())};
-  if (auto status = co_await beginChange(object, admission, changed); !status) co_return status;
+  if (auto status = co_await syncer_.beginChange(object, admission, changed); !status)
+    co_return status;
   auto ensureSums = [&, blocks = blocksIn(range)]() -> Status {
     uint64_t last = lastBlock(object.sizeBytes);
-    if (auto status = ensureChunks(object, last, last + 1); !status) return status;
-    return ensureChunks(object, blocks.first, blocks.end);
+    if (auto status = checksums_.ensureChunks(object, last, last + 1); !status) return status;
+    return checksums_.ensureChunks(object, blocks.first, blocks.end);
   };
   if (auto status = ensureSums(); !status) co_return status;
 
   auto storing = writing == Writing::kStreamed && writesDirectly(object, range.offsetBytes, data)
                      ? writeDirectly(object, range.offsetBytes, data)
-                     : writeFully(object.fd, range.offsetBytes, data);
+                     : io_.writeFully(object.fd, range.offsetBytes, data);
   Status status = co_await storing;
   // Only now: writes to other blocks, and one that grows the object, may have run meanwhile.
   Status sums = ensureSums();
@@ -230,7 +206,7 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
     struct stat attributes;
     if (newSize > oldSize)
       newSize = fstat(object.fd, &attributes) == 0 ? attributes.st_size : oldSize;
-    spdlog::error("{}: object {}: cannot write {} bytes at offset {}: {}", name_,
+    spdlog::error("{}: object {}: cannot write {} bytes at offset {}: {}", io_.name(),
                   objectIdHex(object.id), range.lengthBytes, range.offsetBytes,
                   strerror(status.error().code()));
   }
@@ -241,11 +217,9 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
   else
     object.sums.lost(range, oldSize, newSize);
   object.sizeBytes = newSize;
-  noteChanged(object);
-  if (range.lengthBytes >= kBlockBytes) noteStreamed(object, range.lengthBytes);
-  if (object.sums.chunks().size() > kChunksKeptMax && object.queue == &dirty_ &&
-      cleaning_ < kCleaningMax)
-    spawn(cleanInBackground(object));
+  dirty_.noteChanged(object);
+  if (range.lengthBytes >= kBlockBytes) cleaner_.noteStreamed(object, range.lengthBytes);
+  cleaner_.cleanIfLarge(object);
   co_return status ? sums : status;
 }
 
@@ -256,15 +230,15 @@ Task<> ObjectStore::dropPreallocation(Object& object, uint64_t holeEndBytes) {
   const uint64_t from = roundUpToAllocation(object.sizeBytes);
   const uint64_t end = roundUpToAllocation(holeEndBytes);
   if (!speculative_ || object.sizeBytes == 0 || from >= end) co_return;
-  co_await disk_->operate([&](io_uring_sqe* sqe) {
+  co_await io_.disk().operate([&](io_uring_sqe* sqe) {
     io_uring_prep_fallocate(sqe, object.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from,
                             end - from);
   });
 }
 
 Task<ObjectStore::Existed> ObjectStore::punch(ObjectId id, FileRange range, Admission admission) {
-  Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status.error();
   auto hold = co_await object->locks.take(Mode::kChange, blocksIn(range));
   if (object->missing()) co_return false;
   uint64_t end = std::min(range.endBytes(), object->sizeBytes);
@@ -280,31 +254,33 @@ Task<ObjectStore::Existed> ObjectStore::punch(ObjectId id, FileRange range, Admi
 Task<Status> ObjectStore::punchHeld(Object& object, FileRange range, uint64_t freedEnd,
                                     Admission admission) {
   constexpr uint64_t kChunkBytes = kChunkBlocks * kBlockBytes;
-  if (auto status = co_await verifyEdges(object, range.offsetBytes, range.endBytes()); !status)
+  if (auto status = co_await checksums_.verifyEdges(object, range.offsetBytes, range.endBytes());
+      !status)
     co_return status;
   uint64_t dropFirst = (range.offsetBytes + kChunkBytes - 1) / kChunkBytes;
   uint64_t dropEnd = std::max(dropFirst, range.endBytes() / kChunkBytes);
-  if (auto status = co_await beginChange(object, admission, blocksIn(range), dropFirst, dropEnd);
+  if (auto status =
+          co_await syncer_.beginChange(object, admission, blocksIn(range), dropFirst, dropEnd);
       !status)
     co_return status;
   auto ensureSums = [&, blocks = blocksIn(range)]() -> Status {
     for (uint64_t edge : {blocks.first, blocks.end - 1})
-      if (auto status = ensureChunks(object, edge, edge + 1); !status) return status;
+      if (auto status = checksums_.ensureChunks(object, edge, edge + 1); !status) return status;
     return Done{};
   };
   if (auto status = ensureSums(); !status) {
-    doubtDropped(object, dropFirst, dropEnd);
+    ObjectSyncer::doubtDropped(object, dropFirst, dropEnd);
     co_return status;
   }
-  int result = co_await disk_->operate([&](io_uring_sqe* sqe) {
+  int result = co_await io_.disk().operate([&](io_uring_sqe* sqe) {
     io_uring_prep_fallocate(sqe, object.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                             range.offsetBytes, freedEnd - range.offsetBytes);
   });
-  noteChanged(object);
+  dirty_.noteChanged(object);
   if (result < 0) {
-    doubtDropped(object, dropFirst, dropEnd);
+    ObjectSyncer::doubtDropped(object, dropFirst, dropEnd);
     if (result != -EOPNOTSUPP) object.sums.invalidate(blocksIn(range));
-    spdlog::error("{}: object {}: cannot punch {} bytes at offset {}: {}", name_,
+    spdlog::error("{}: object {}: cannot punch {} bytes at offset {}: {}", io_.name(),
                   objectIdHex(object.id), range.lengthBytes, range.offsetBytes, strerror(-result));
     co_return Errno(-result);
   }
@@ -318,8 +294,8 @@ Task<Status> ObjectStore::punchHeld(Object& object, FileRange range, uint64_t fr
 
 Task<ObjectStore::Existed> ObjectStore::truncate(ObjectId id, uint64_t sizeBytes,
                                                  Admission admission) {
-  Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status.error();
   auto hold = co_await object->locks.take(Mode::kChange, {});
   if (object->missing()) co_return false;
   if (object->sizeBytes == sizeBytes) co_return true;
@@ -332,24 +308,24 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
   bool shrinks = sizeBytes < object.sizeBytes;
   uint64_t dropEnd = shrinks ? ~uint64_t{0} : 0;
   auto [from, to] = std::minmax({sizeBytes, object.sizeBytes});
-  if (auto intact = co_await verifyEdges(object, from, to); !intact) co_return intact;
+  if (auto intact = co_await checksums_.verifyEdges(object, from, to); !intact) co_return intact;
   co_await dropPreallocation(object, sizeBytes);
-  auto status = co_await beginChange(object, admission, {from / kBlockBytes},
-                                     shrinks ? chunksOf(sizeBytes) : 0, dropEnd);
+  auto status = co_await syncer_.beginChange(object, admission, {from / kBlockBytes},
+                                             shrinks ? chunksOf(sizeBytes) : 0, dropEnd);
   if (!status) co_return status;
   for (uint64_t edge : {lastBlock(std::min(sizeBytes, object.sizeBytes)), lastBlock(sizeBytes)}) {
-    if (status = ensureChunks(object, edge, edge + 1); status) continue;
-    doubtDropped(object, chunksOf(sizeBytes), dropEnd);
+    if (status = checksums_.ensureChunks(object, edge, edge + 1); status) continue;
+    ObjectSyncer::doubtDropped(object, chunksOf(sizeBytes), dropEnd);
     co_return status;
   }
-  noteChanged(object);
+  dirty_.noteChanged(object);
   co_await object.loading.acquire();
-  const int error = co_await disk_->call(
+  const int error = co_await io_.disk().call(
       [fd = object.fd, sizeBytes] { return ftruncate(fd, sizeBytes) == 0 ? 0 : errno; });
   object.loading.release();
   if (error != 0) {
     if (shrinks) object.sums.invalidate({from / kBlockBytes, blocksOf(to)});
-    spdlog::error("{}: object {}: cannot change its size from {} to {}: {}", name_,
+    spdlog::error("{}: object {}: cannot change its size from {} to {}: {}", io_.name(),
                   objectIdHex(object.id), object.sizeBytes, sizeBytes, strerror(error));
     co_return Errno(error);
   }
@@ -359,13 +335,13 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
 }
 
 Task<Result<ObjectStore::Figures>> ObjectStore::stat(ObjectId id) {
-  Pin object(*this, stateOf(id));
+  Pin object(cache_, id);
   if (isLost(*object)) co_return Figures{.exists = true, .lost = true};
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status.error();
   if (object->missing()) co_return Figures{};
   struct stat attributes;
   if (fstat(object->fd, &attributes) != 0) {
-    spdlog::error("{}: object {}: fstat: {}", name_, objectIdHex(id), strerror(errno));
+    spdlog::error("{}: object {}: fstat: {}", io_.name(), objectIdHex(id), strerror(errno));
     co_return Errno(EIO);
   }
   uint64_t usedBytes = static_cast<uint64_t>(attributes.st_blocks) * 512;
@@ -389,8 +365,8 @@ Task<bool> ObjectStore::wouldAllocate(ObjectId id, FileRange range) {
 // system, and so is the whole of the last one.
 Task<Result<ObjectStore::Place>> ObjectStore::seek(ObjectId id, uint64_t offsetBytes,
                                                    Sought sought) {
-  Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status.error();
   // During a truncation, the file and `sizeBytes` disagree.
   co_await object->loading.acquire();
   object->loading.release();
@@ -407,8 +383,8 @@ Task<Result<ObjectStore::Place>> ObjectStore::seek(ObjectId id, uint64_t offsetB
   // What a file lost at its end is no hole: who copies it would take it for zeros.
   bool whole = result == 0 && static_cast<uint64_t>(attributes.st_size) >= size;
   if (!whole || (found < 0 && errno != ENXIO)) {
-    spdlog::error("{}: object {}: cannot seek to {} from offset {}: {}", name_, objectIdHex(id),
-                  hole ? "a hole" : "data", offsetBytes,
+    spdlog::error("{}: object {}: cannot seek to {} from offset {}: {}", io_.name(),
+                  objectIdHex(id), hole ? "a hole" : "data", offsetBytes,
                   whole || result != 0 ? strerror(errno) : "file is too short");
     co_return Errno(EIO);
   }
@@ -416,6 +392,30 @@ Task<Result<ObjectStore::Place>> ObjectStore::seek(ObjectId id, uint64_t offsetB
   if (at == from) co_return Place{.exists = true, .offsetBytes = offsetBytes};
   if (hole) co_return Place{.exists = true, .offsetBytes = at < size ? at : end};
   co_return Place{.exists = true, .offsetBytes = at < size ? std::optional(at) : std::nullopt};
+}
+
+// The lock keeps the descriptor open.
+Task<Eviction> ObjectStore::evictPages(ObjectId id) {
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return Eviction::kUncertain;
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead, {});
+  if (object->missing()) co_return Eviction::kUncertain;
+  const std::function<int()> drop = [file = object->fd, sizeBytes = object->sizeBytes] {
+    return static_cast<int>(evictFromCache(file, sizeBytes));
+  };
+  const int outcome = co_await io_.disk().call(drop);
+  co_return static_cast<Eviction>(outcome);
+}
+
+Task<Status> ObjectStore::destroy(ObjectId id) {
+  Pin object(cache_, id);
+  auto hold = co_await object->locks.take(Mode::kChange, {});
+  co_await object->loading.acquire();
+  co_await object->flushing.acquire();
+  Status status = co_await syncer_.destroyHeld(*object);
+  object->flushing.release();
+  object->loading.release();
+  co_return status;
 }
 
 }  // namespace trainfs::oss

@@ -80,7 +80,8 @@ Task<bool> ObjectStore::takeCloneSlot() {
 Task<bool> ObjectStore::canClone(ObjectId source, ObjectId target, uint64_t offsetBytes) {
   const auto figures = co_await stat(target);
   co_return figures &&
-      figures->sizeBytes >= offsetBytes&& CloneStep::read(reader_, source, offsetBytes).has_value();
+      figures->sizeBytes >=
+          offsetBytes&& CloneStep::read(io_.reader(), source, offsetBytes).has_value();
 }
 
 Task<Result<ObjectStore::Cloned>> ObjectStore::clone(ObjectId source, ObjectId target,
@@ -88,10 +89,10 @@ Task<Result<ObjectStore::Cloned>> ObjectStore::clone(ObjectId source, ObjectId t
                                                      Admission admission) {
   if (auto status = co_await resize(target, offsetBytes, admission); !status)
     co_return status.error();
-  const Pin object(*this, stateOf(target));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  const Pin object(cache_, target);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status.error();
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
-  const auto step = CloneStep::read(reader_, source, offsetBytes);
+  const auto step = CloneStep::read(io_.reader(), source, offsetBytes);
   if (!step || object->missing() || object->sizeBytes != offsetBytes) co_return Cloned{};
 
   const uint64_t endBytes = step->data.endBytes();
@@ -99,7 +100,7 @@ Task<Result<ObjectStore::Cloned>> ObjectStore::clone(ObjectId source, ObjectId t
     co_return status.error();
   const uint64_t first = step->data.offsetBytes / kBlockBytes;
   if (auto filled = co_await cloneData(*object, *step, mayCopy); !filled) {
-    spdlog::info("{}: object {}: cannot clone object {} at offset {}: {}", name_,
+    spdlog::info("{}: object {}: cannot clone object {} at offset {}: {}", io_.name(),
                  objectIdHex(target), objectIdHex(source), offsetBytes,
                  std::strerror(filled.error().code()));
     object->sums.invalidate({first, blocksOf(endBytes)});
@@ -111,7 +112,7 @@ Task<Result<ObjectStore::Cloned>> ObjectStore::clone(ObjectId source, ObjectId t
     if (i % kChunkBlocks == 0) object->sums.load(chunkOfBlock(first + i), {}, endBytes);
     object->sums.set(first + i, step->checksums[i]);
   }
-  if (auto status = co_await makeClean(*object); !status) co_return status.error();
+  if (auto status = co_await syncer_.makeClean(*object); !status) co_return status.error();
   co_return Cloned{.digest = step->digest(),
                    .nextBytes = endBytes == step->record.sizeBytes ? kBulkNowhere : endBytes};
 }
@@ -119,7 +120,7 @@ Task<Result<ObjectStore::Cloned>> ObjectStore::clone(ObjectId source, ObjectId t
 // The target is dirty, and has a hole where the step has data.
 Task<Status> ObjectStore::cloneData(Object& target, const CloneStep& step, const MayCopy& mayCopy) {
   const std::string path = pathOf(step.source);
-  const int fd = co_await disk_->openFile(path, O_RDONLY);
+  const int fd = co_await io_.disk().openFile(path, O_RDONLY);
   if (fd < 0) co_return Errno(-fd);
   const Descriptor source(fd);
   struct stat attributes = {};
@@ -127,7 +128,8 @@ Task<Status> ObjectStore::cloneData(Object& target, const CloneStep& step, const
       static_cast<uint64_t>(attributes.st_size) != step.record.sizeBytes)
     co_return Errno(EIO);
   if (step.data.lengthBytes > 0) {
-    const int error = co_await disk_->call([&] { return reflinkRange(fd, target.fd, step.data); });
+    const int error =
+        co_await io_.disk().call([&] { return reflinkRange(fd, target.fd, step.data); });
     const bool unsupported =
         error == EOPNOTSUPP || error == ENOTTY || error == EXDEV || error == EINVAL;
     if (error != 0 && !unsupported) co_return Errno(error);
@@ -135,30 +137,30 @@ Task<Status> ObjectStore::cloneData(Object& target, const CloneStep& step, const
       if (auto status = co_await copyData(target, fd, step.data, mayCopy); !status)
         co_return status;
   }
-  if (!step.isCurrent(reader_)) co_return Errno(EBUSY);
+  if (!step.isCurrent(io_.reader())) co_return Errno(EBUSY);
   co_return Done{};
 }
 
 Task<Status> ObjectStore::copyData(Object& target, int source, FileRange range,
                                    const MayCopy& mayCopy) {
-  constexpr uint64_t kCopyBytes = kPieceBlocks * kBlockBytes;
+  constexpr uint64_t kCopyBytes = ObjectChecksums::kPieceBlocks * kBlockBytes;
   std::vector<std::byte> memory(std::min(kCopyBytes, range.lengthBytes));
   FileRange run{range.offsetBytes, 0};
   while (run.offsetBytes < range.endBytes()) {
     if (run.lengthBytes == 0) {
       run.lengthBytes = range.endBytes() - run.offsetBytes;
-      const int error = co_await disk_->call([&] { return narrowToData(source, run); });
+      const int error = co_await io_.disk().call([&] { return narrowToData(source, run); });
       if (error != 0) co_return Errno(error);
       continue;
     }
     const auto piece = std::span(memory).first(std::min(kCopyBytes, run.lengthBytes));
     if (auto status = mayCopy(piece.size()); !status) co_return status;
-    const auto bytes = co_await readFully(source, run.offsetBytes, piece);
+    const auto bytes = co_await io_.readFully(source, run.offsetBytes, piece);
     if (!bytes || *bytes != piece.size()) co_return Errno(EIO);
-    if (auto status = co_await writeFully(target.fd, run.offsetBytes, piece); !status)
+    if (auto status = co_await io_.writeFully(target.fd, run.offsetBytes, piece); !status)
       co_return status;
-    noteChanged(target);
-    noteStreamed(target, piece.size());
+    dirty_.noteChanged(target);
+    cleaner_.noteStreamed(target, piece.size());
     run = {run.offsetBytes + piece.size(), run.lengthBytes - piece.size()};
   }
   co_return Done{};
@@ -167,10 +169,10 @@ Task<Status> ObjectStore::copyData(Object& target, int source, FileRange range,
 // Only XFS is asked. ext4 shares no blocks, and on Btrfs and ZFS every overwrite takes space.
 Task<bool> ObjectStore::sharesBlocks(ObjectId id, FileRange range) {
   if (!speculative_ || range.lengthBytes == 0) co_return false;
-  const Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return false;
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return false;
   co_await object->loading.acquire();  // so that no destruction closes the descriptor
-  const int shares = co_await disk_->call(
+  const int shares = co_await io_.disk().call(
       [fd = object->fd, range] { return fd >= 0 && hasSharedExtent(fd, range) ? 1 : 0; });
   object->loading.release();
   co_return shares != 0;

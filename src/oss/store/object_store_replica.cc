@@ -1,11 +1,8 @@
 // What chains need of the store besides client requests: checksums to compare replicas, and ways to
 // make one replica equal to another.
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <cerrno>
 #include <cstring>
 
@@ -16,25 +13,13 @@
 
 namespace trainfs::oss {
 
-namespace {
-
-// The checksums of different data are this close with a probability of 3 in 10^10.
-constexpr int kFlippedChecksumBitsMax = 8;
-
-}  // namespace
-
-bool ObjectStore::hasFault(ObjectId id, RecordFault fault) const {
-  const auto found = recordFaults_.find(id);
-  return found != recordFaults_.end() && found->second == fault;
-}
-
 Task<Status> ObjectStore::acceptUnverified(ObjectId id) {
   if (!isUnverified(id)) co_return Done{};
-  const Pin object(*this, stateOf(id));
+  const Pin object(cache_, id);
   co_await object->loading.acquire();
   Status status = Done{};
   if (isUnverified(id))
-    status = co_await commit({.kind = IndexChange::Kind::kMarkDirty, .object = id});
+    status = co_await io_.commit({.kind = IndexChange::Kind::kMarkDirty, .object = id});
   object->loading.release();
   co_return status;
 }
@@ -44,20 +29,21 @@ bool ObjectStore::hasFile(ObjectId id) const {
 }
 
 Task<Result<ObjectStore::Checksums>> ObjectStore::checksums(ObjectId id, BlockRange blocks) {
-  const Pin object(*this, stateOf(id));
+  const Pin object(cache_, id);
   if (isLost(*object)) co_return Checksums{.exists = true, .lost = true};
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
-  const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead,
-                                                {blocks.first, blocks.end + kPieceBlocks});
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status.error();
+  const auto hold = co_await object->locks.take(
+      RangeLocks::Mode::kRead, {blocks.first, blocks.end + ObjectChecksums::kPieceBlocks});
   if (object->missing()) co_return Checksums{};
   if (object->failed) co_return Errno(EIO);
   Checksums found{.exists = true};
   for (uint64_t block = blocks.first; block < std::min(blocks.end, blocksOf(object->sizeBytes));) {
-    if (auto status = ensureChunks(*object, block, block + 1); !status) co_return status.error();
+    if (auto status = checksums_.ensureChunks(*object, block, block + 1); !status)
+      co_return status.error();
     if (const auto sum = object->sums.get(block)) {
       found.sums.push_back(*sum);
       ++block;
-    } else if (auto status = co_await sumPiece(*object, block); !status) {
+    } else if (auto status = co_await checksums_.sumPiece(*object, block); !status) {
       co_return status.error();
     }
   }
@@ -67,42 +53,28 @@ Task<Result<ObjectStore::Checksums>> ObjectStore::checksums(ObjectId id, BlockRa
 }
 
 Task<Unproven> ObjectStore::unproven(ObjectId id) {
-  const Pin object(*this, stateOf(id));
+  const Pin object(cache_, id);
   if (isLost(*object)) co_return Unproven();
-  Status examined = co_await ensureLoaded(*object);
-  if (examined && object->recovered) examined = co_await sumAhead(*object);
-  Unproven found = knownUnproven(*object);
+  Status examined = co_await cache_.ensureLoaded(*object);
+  if (examined && object->recovered) examined = co_await checksums_.sumAhead(*object);
+  Unproven found = checksums_.knownUnproven(*object);
   found.isPartial = !examined;
   co_return found;
 }
 
-// If the stored list is unreadable, no block is proven.
-Unproven ObjectStore::knownUnproven(const Object& object) {
-  Unproven known;
-  if (object.hasRecord) {
-    const auto list = reader_.sums(object.id, kUnprovenListChunk);
-    if (!list) return {.blocks = BlockSet(BlockRange{}), .syncedBlocks = object.atRestBlocks};
-    known = decodeUnprovenList(object.version, *list);
-    if (known.blocks.empty()) known.syncedBlocks = object.atRestBlocks;
-  }
-  if (const auto found = unproven_.find(object.id); found != unproven_.end())
-    for (const BlockRange range : found->second.ranges()) known.blocks.add(range);
-  return known;
-}
-
 Task<Status> ObjectStore::setProven(ObjectId id) {
-  const Pin object(*this, stateOf(id));
+  const Pin object(cache_, id);
   if (isLost(*object)) co_return Done{};
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
-  if (knownUnproven(*object).blocks.empty()) co_return Done{};
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
+  if (checksums_.knownUnproven(*object).blocks.empty()) co_return Done{};
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
   if (object->missing()) co_return Done{};
-  if (auto status = co_await makeClean(*object); !status) co_return status;
+  if (auto status = co_await syncer_.makeClean(*object); !status) co_return status;
   IndexChange change{.kind = IndexChange::Kind::kClean,
                      .object = id,
                      .record = {.version = object->version, .sizeBytes = object->sizeBytes}};
   change.chunks.emplace(kUnprovenListChunk, std::vector<uint64_t>());
-  co_return co_await commit(std::move(change));
+  co_return co_await io_.commit(std::move(change));
 }
 
 // Skips whole chunks that have neither data nor checksums. The file alone is not enough: a hole
@@ -114,15 +86,15 @@ uint64_t ObjectStore::nextUsedBlock(const Object& object, uint64_t block) {
   uint64_t chunk = chunkOfBlock(end - 1);
   const off_t data = lseek(object.fd, static_cast<off_t>(block * kBlockBytes), SEEK_DATA);
   const bool seekFailed = data < 0 && errno != ENXIO;
-  const auto stored = reader_.nextChunk(object.id, chunkOfBlock(block));
+  const auto stored = io_.reader().nextChunk(object.id, chunkOfBlock(block));
   if (seekFailed || !stored) return block;
   if (data >= 0) chunk = std::min(chunk, chunkOfBlock(static_cast<uint64_t>(data) / kBlockBytes));
   return std::min(chunk, *stored) * kChunkBlocks;
 }
 
 Task<Status> ObjectStore::checkEdges(ObjectId id, FileRange range) {
-  const Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
   if (object->missing()) co_return Done{};
   const uint64_t from = std::min(range.offsetBytes, object->sizeBytes), first = from / kBlockBytes;
   // Writes that stream into a new object do not wait for each other here.
@@ -132,19 +104,19 @@ Task<Status> ObjectStore::checkEdges(ObjectId id, FileRange range) {
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead,
                                                 {first, (range.endBytes() / kBlockBytes) + 1});
   if (object->missing()) co_return Done{};
-  co_return co_await verifyEdges(*object, std::min(range.offsetBytes, object->sizeBytes),
-                                 range.endBytes());
+  co_return co_await checksums_.verifyEdges(*object, std::min(range.offsetBytes, object->sizeBytes),
+                                            range.endBytes());
 }
 
 Task<Status> ObjectStore::resize(ObjectId id, uint64_t sizeBytes, Admission admission) {
-  if (auto status = co_await waitForRoom(); !status) co_return status;
-  const Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+  if (auto status = co_await cleaner_.waitForRoom(); !status) co_return status;
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
   const bool isNew = object->missing();
   if (isNew) {
-    if (auto status = mayChange(*object, admission); !status) co_return status;
-    if (auto status = co_await create(*object); !status) co_return status;
+    if (auto status = syncer_.mayChange(*object, admission); !status) co_return status;
+    if (auto status = co_await cache_.create(*object); !status) co_return status;
   }
   if (!isNew && object->sizeBytes == sizeBytes) co_return Done{};
   co_return co_await truncateHeld(*object, sizeBytes, admission);
@@ -152,93 +124,36 @@ Task<Status> ObjectStore::resize(ObjectId id, uint64_t sizeBytes, Admission admi
 
 // A file without a record is dirty, whereas a record without a file is lost data.
 Task<Status> ObjectStore::discard(ObjectId id) {
-  const Pin object(*this, stateOf(id));
+  const Pin object(cache_, id);
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
   co_await object->loading.acquire();
   co_await object->flushing.acquire();
   Status status = Done{};
-  if (!index_.givenUp() && reader_.find(id).errnoOrZero() != ENOENT)
-    status = co_await commit(
+  if (!io_.index().givenUp() && io_.reader().find(id).errnoOrZero() != ENOENT)
+    status = co_await io_.commit(
         {.kind = IndexChange::Kind::kRemove, .object = id, .dropEnd = ~uint64_t{0}});
-  if (status) status = co_await destroyHeld(*object);
+  if (status) status = co_await syncer_.destroyHeld(*object);
   object->flushing.release();
   object->loading.release();
   co_return status;
 }
 
 Task<Status> ObjectStore::setMtime(ObjectId id, Time mtime) {
-  const Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
   const timespec time{mtime.seconds, mtime.nanoseconds};
-  if (const int error = co_await applyMtime(*object, time)) co_return Errno(error);
+  if (const int error = co_await io_.applyMtime(*object, time)) co_return Errno(error);
   co_return Done{};
-}
-
-// Returns an errno, or 0.
-Task<int> ObjectStore::applyMtime(Object& object, timespec mtime) {
-  co_await object.loading.acquire();  // so that no destruction closes the descriptor
-  const int error = co_await disk_->call([fd = object.fd, mtime] {
-    const std::array<timespec, 2> times{{{0, UTIME_OMIT}, mtime}};
-    return fd < 0 || futimens(fd, times.data()) == 0 ? 0 : errno;
-  });
-  object.loading.release();
-  co_return error;
-}
-
-// The caller is alone with the object. The next sync stores the checksums of a dirty one.
-Task<Status> ObjectStore::correctChecksum(Object& object, uint64_t block, uint64_t checksum) {
-  spdlog::warn("{}: object {}, block {}: correcting its checksum in the index", name_,
-               objectIdHex(object.id), block);
-  object.sums.set(block, checksum);
-  if (object.dirty) co_return Done{};
-  object.sums.markStored();
-  IndexChange change{.kind = IndexChange::Kind::kClean,
-                     .object = object.id,
-                     .record = {.version = object.version, .sizeBytes = object.sizeBytes}};
-  const uint64_t chunk = chunkOfBlock(block);
-  change.chunks.emplace(chunk, BlockSums::stored(object.sums.chunks().at(chunk)));
-  co_return co_await commit(std::move(change));
-}
-
-// The block is not marked dirty, so a crash leaves the block either repaired or detectably corrupt.
-Task<Result<bool>> ObjectStore::restoreBlock(ObjectId id, uint64_t block,
-                                             std::span<const std::byte> data) {
-  const Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
-  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
-  const uint64_t begin = block * kBlockBytes;
-  if (object->missing() || begin >= object->sizeBytes) co_return false;
-  if (auto status = ensureChunks(*object, block, block + 1); !status) co_return status.error();
-  const auto stored = object->sums.get(block);
-  const uint64_t checksum = blockSum(data.data(), data.size());
-  if (data.size() != std::min(kBlockBytes, object->sizeBytes - begin) || !stored ||
-      std::popcount(*stored ^ checksum) > kFlippedChecksumBitsMax)
-    co_return false;
-  if (*stored != checksum)
-    if (auto status = co_await correctChecksum(*object, block, checksum); !status)
-      co_return status.error();
-  struct stat before = {};
-  if (fstat(object->fd, &before) != 0) co_return Errno(errno);
-  if (auto status = co_await writeFully(object->fd, begin, data); !status) co_return status.error();
-  co_await applyMtime(*object, before.st_mtim);
-  if (object->dirty) {
-    if (auto status = co_await flushData(*object); !status) co_return status.error();
-    co_return true;
-  }
-  const int result = co_await disk_->operate(
-      [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object->fd, IORING_FSYNC_DATASYNC); });
-  if (result < 0) co_return Errno(-result);
-  co_return true;
 }
 
 // The block after the last one with a stored checksum. Only whole blocks of zeros can follow.
 Result<uint64_t> ObjectStore::storedChecksumsEnd(const Object& object) {
   uint64_t end = 0;
   for (uint64_t chunk = 0; chunk < std::min(kDirtyListChunk, kUnprovenListChunk);) {
-    const auto checksums = storedSums(object, chunk);
+    const auto checksums = checksums_.storedSums(object, chunk);
     if (!checksums) return checksums.error();
     if (!checksums->empty()) end = (chunk * kChunkBlocks) + checksums->size();
-    const auto next = reader_.nextChunk(object.id, chunk + 1);
+    const auto next = io_.reader().nextChunk(object.id, chunk + 1);
     if (!next) return next.error();
     chunk = *next;
   }
@@ -250,9 +165,10 @@ Task<Result<bool>> ObjectStore::matchesLastChecksum(Object& object, uint64_t siz
   if (sizeBytes == 0) co_return true;
   const uint64_t block = blocksOf(sizeBytes) - 1;
   std::vector<std::byte> data(sizeBytes - (block * kBlockBytes));
-  const auto bytes = co_await readFully(object.fd, block * kBlockBytes, data);
+  const auto bytes = co_await io_.readFully(object.fd, block * kBlockBytes, data);
   if (!bytes) co_return bytes.error();
-  if (auto status = ensureChunks(object, block, block + 1); !status) co_return status.error();
+  if (auto status = checksums_.ensureChunks(object, block, block + 1); !status)
+    co_return status.error();
   co_return object.sums.get(block) == blockSum(data.data(), *bytes);
 }
 
@@ -279,80 +195,81 @@ Task<Result<bool>> ObjectStore::isFileSizeRight(Object& object,
     fileFits =
         *matches || (marked && (storedEnd < fileEnd || marked->contains({fileEnd - 1, fileEnd})));
   }
-  if (!fileFits && !recordFits) co_return checkSize(object).error();
+  if (!fileFits && !recordFits) co_return cache_.checkSize(object).error();
   // If both fit, only zeros were synced between them.
   co_return fileFits && !(recordFits && isRecordConfirmed);
 }
 
 Task<Status> ObjectStore::resolveSizeConflict(ObjectId id,
                                               std::span<const uint64_t> otherSizesBytes) {
-  const Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object, OnSizeConflict::kLoad); !status)
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object, OnSizeConflict::kLoad); !status)
     co_return status;
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
   if (!object->conflictingBytes) {
-    if (hasSizeConflict(id)) recordFaults_.erase(id);
+    if (hasSizeConflict(id)) cache_.clearFault(id);
     co_return Done{};
   }
   const uint64_t fileBytes = *object->conflictingBytes;
-  const auto found = reader_.find(id);
+  const auto found = io_.reader().find(id);
   if (!found) co_return Errno(EIO);
   const ObjectRecord& record = found->record;
-  const auto marked = markedBlocks(id, record);
+  const auto marked = cache_.markedBlocks(id, record);
   const auto storedEnd = storedChecksumsEnd(*object);
   if (!marked || !storedEnd) co_return Errno(EIO);
   const auto markedIfDirty = record.dirty ? std::optional(*marked) : std::nullopt;
   const bool isConfirmed = std::ranges::count(otherSizesBytes, record.sizeBytes) > 0;
   const auto fileWins = co_await isFileSizeRight(*object, markedIfDirty, *storedEnd, isConfirmed);
   if (!fileWins) co_return fileWins.error();
-  spdlog::warn("{}: object {}: using the size of its {}, which fits the stored checksums", name_,
-               objectIdHex(id), *fileWins ? "file" : "record");
+  spdlog::warn("{}: object {}: using the size of its {}, which fits the stored checksums",
+               io_.name(), objectIdHex(id), *fileWins ? "file" : "record");
   object->conflictingBytes.reset();
   if (!*fileWins) {
-    recordFaults_[id] = RecordFault::kWrongFileSize;
+    cache_.setFault(id, RecordFault::kWrongFileSize);
     if (record.dirty) {
-      doubtMarked(*object, *marked);
-      foundDirty(*object, unchangedBytes(record, *marked));
+      ObjectCache::doubtMarked(*object, *marked);
+      cache_.foundDirty(*object, unchangedBytes(record, *marked));
     }
     co_return Done{};
   }
-  recordFaults_.erase(id);
+  cache_.clearFault(id);
   // Appends need no mark, so any block after the stored checksums may have changed.
   object->atRestBlocks = record.dirty ? *storedEnd : blocksOf(fileBytes);
-  doubtMarked(*object, *marked);
-  foundDirty(*object, fileBytes);
-  co_return co_await makeClean(*object);
+  ObjectCache::doubtMarked(*object, *marked);
+  cache_.foundDirty(*object, fileBytes);
+  co_return co_await syncer_.makeClean(*object);
 }
 
 // A truncation to 0 needs neither size, and lets a user restore the file in place.
 Task<Status> ObjectStore::emptyIfConflicting(ObjectId id, Admission admission) {
-  const Pin object(*this, stateOf(id));
-  if (auto status = co_await ensureLoaded(*object, OnSizeConflict::kLoad); !status)
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object, OnSizeConflict::kLoad); !status)
     co_return status;
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
   if (!object->conflictingBytes) co_return Done{};
-  if (auto status = mayChange(*object, admission); !status) co_return status;
+  if (auto status = syncer_.mayChange(*object, admission); !status) co_return status;
   // The record goes first. A crash then leaves a conflict with the size 0, or an empty object.
   IndexChange change{.kind = IndexChange::Kind::kClean,
                      .object = id,
                      .record = {.version = object->version + 1},
                      .dropEnd = ~uint64_t{0}};
-  if (auto status = co_await commit(std::move(change)); !status) co_return status;
+  if (auto status = co_await io_.commit(std::move(change)); !status) co_return status;
   ++object->version;
   object->sizeBytes = object->atRestBlocks = 0;
   object->sums = BlockSums();
-  int error = co_await disk_->call([fd = object->fd] { return ftruncate(fd, 0) == 0 ? 0 : errno; });
+  int error =
+      co_await io_.disk().call([fd = object->fd] { return ftruncate(fd, 0) == 0 ? 0 : errno; });
   if (error == 0)
-    error = -co_await disk_->operate(
+    error = -co_await io_.disk().operate(
         [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object->fd, IORING_FSYNC_DATASYNC); });
   if (error != 0) co_return Errno(error);
   object->conflictingBytes.reset();
-  recordFaults_.erase(id);
+  cache_.clearFault(id);
   co_return Done{};
 }
 
 Task<Status> ObjectStore::cut(ObjectId id, uint64_t sizeBytes, Admission admission) {
-  const Pin object(*this, stateOf(id));
+  const Pin object(cache_, id);
   // That lets a user restore the file in place.
   if (sizeBytes == 0 && admission.holds())
     if (auto status = co_await acceptUnverified(id); !status) co_return status;

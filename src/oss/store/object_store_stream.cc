@@ -40,11 +40,11 @@ bool ObjectStore::writesDirectly(const Object& object, uint64_t offsetBytes,
 Task<Status> ObjectStore::writeDirectly(Object& object, uint64_t offsetBytes,
                                         std::span<const std::byte> data) {
   const Instant began = std::chrono::steady_clock::now();
-  const bool written = co_await disk_->writeDirectly(pathOf(object.id), offsetBytes, data);
+  const bool written = co_await io_.disk().writeDirectly(pathOf(object.id), offsetBytes, data);
   const Instant now = std::chrono::steady_clock::now();
   if (!written) {
     direct_ = {.pausedUntil = now + kDirectPause};
-    co_return co_await writeFully(object.fd, offsetBytes, data);
+    co_return co_await io_.writeFully(object.fd, offsetBytes, data);
   }
   direct_.bytes += data.size();
   direct_.seconds += std::chrono::duration<double>(now - began).count();

@@ -197,7 +197,8 @@ int remove(Caller& caller, const Name& name, InodeId inode, bool isDirectory) {
   Kernel& kernel = caller.node.kernel();
   const int error = kernel.change(caller, {name.directory, inode}, [&](const RequestPtr& request) {
     if (isDirectory)
-      return ops::rmdir(request, {name.directory, name.name, {}, inode}, request->reply());
+      return ops::rmdir(request, {.parent = name.directory, .name = name.name, .meant = inode},
+                        request->reply());
     ops::unlink(request, {name.directory, name.name}, request->reply());
   });
   kernel.entries.erase(name);

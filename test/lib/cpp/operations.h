@@ -33,7 +33,8 @@ inline std::vector<Operation> oneOfEachOperation() {
               {{19}},
               true};
   const Origin origin{"bucket", "a/key", "version", "etag", 1};
-  return {CreateOp{{1}, "n", S_IFREG | 0644, 022, 5, "t", false, true, true, true, {3}, layout},
+  return {CreateOp{{1}, "n", S_IFREG | 0644, 022, 5, "t", false, true, kAnyMdt, Opening::kNot,
+                   true, true, {3}, layout},
           LinkOp{{1}, {2}, "n"},
           UnlinkOp{{1}, "n", holders},
           RmdirOp{{1}, "n", holders},

@@ -6,6 +6,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/task.h"
 #include "client/base/ordered_access.h"
 
 namespace trainfs::ordered_access_test {
@@ -133,6 +134,27 @@ TEST_CASE("who is withdrawn leaves the line and what it holds, and stands in nob
   CHECK(started == "X");
   barrier.reset();
   CHECK(started == "Xb");
+}
+
+Task<> noteAccess(OrderedAccess& order, std::string& log, char name, const void* owner = nullptr) {
+  const Access access = co_await order.exclusive(owner);
+  log += access ? name : '-';
+}
+
+TEST_CASE("tasks get access in order, and a withdrawn one resumes without it", "[client]") {
+  auto order = OrderedAccess::create();
+  std::string log;
+  spawn(noteAccess(*order, log, 'a'));
+  OrderedAccess::Pass held;
+  order->shared([&](OrderedAccess::Pass pass) { held = std::move(pass); });
+  spawn(noteAccess(*order, log, 'b'));
+  spawn(noteAccess(*order, log, 'c', &log));
+  spawn(noteAccess(*order, log, 'd'));
+  order->withdraw(&log);
+  CHECK(log == "a-");
+  held.reset();
+  CHECK(log == "a-bd");
+  CHECK(order->admitsShared());
 }
 
 }  // namespace trainfs::ordered_access_test

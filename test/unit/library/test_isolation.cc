@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
+#include "library/base/loop.h"
 #include "library/base/process.h"
-#include "library/base/task.h"
 #include "trainfs.h"
 
 namespace trainfs::isolation_test {
@@ -54,7 +54,7 @@ class HostProcess {
 
 std::atomic<int> criticalMessages{0};
 
-Task<Done> waitForEver(LoopPtr loop, std::function<void(Status)>& kept) {
+Task<Status> waitForEver(LoopPtr loop, std::function<void(Status)>& kept) {
   Reply<Done> reply(std::move(loop));
   kept = reply.callback();
   co_return co_await reply;

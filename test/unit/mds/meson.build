@@ -15,6 +15,6 @@ test('mds',
     'origins/fill_batches_test.cc',
     'origins/origin_check_test.cc', 'origins/origin_model_test.cc', 'origins/origins_test.cc', 'origins/released_files_test.cc',
     'origins/last_copy_test.cc', 'origins/prefetch_plan_test.cc', 'origins/task_queue_test.cc',
-    'tiered_table_test.cc', 'paged_scan_test.cc', 'totals_test.cc', 'reference_model.cc',
+    'tiered_table_test.cc', 'paged_scan_test.cc', 'totals_test.cc', 'operations_test.cc', 'reference_model.cc',
     dependencies: [mem_store_dep, catch2], override_options: busy_test_options),
   suite: ['unit', 'memory'], timeout: 300)

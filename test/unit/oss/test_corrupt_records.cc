@@ -54,7 +54,7 @@ TEST_CASE_METHOD(SyncedObject, "a record with a wrong size gives EIO and costs n
   CHECK(wait(store().stat(id)).errnoOrZero() == EIO);
   CHECK(wait(store().lend(id)).errnoOrZero() == EIO);
   CHECK(wait(store().checksums(id, {0, 1})).errnoOrZero() == EIO);
-  CHECK(wait(store().cleanAll()));
+  CHECK(wait(store().cleaner().cleanAll()));
   setRecord({.version = 1, .sizeBytes = kSizeBytes});
   CHECK(read(id, 0, kSizeBytes, true).data == data);
 }
@@ -91,7 +91,7 @@ TEST_CASE_METHOD(SyncedObject, "the checksums show that a file has the wrong siz
   setRecord({.dirty = dirty, .version = 1, .sizeBytes = kSizeBytes, .changed = {0, 1}});
   REQUIRE(resolve({fileBytes}) == 0);
   for (const uint64_t block : {1, 2})
-    CHECK(*wait(store().restoreBlock(id, block, std::span(data).first(kBlockBytes))));
+    CHECK(*wait(store().scrubber().restoreBlock(id, block, std::span(data).first(kBlockBytes))));
   CHECK(read(id, 0, kSizeBytes + 1, true).data == data);
 }
 
@@ -111,10 +111,10 @@ TEST_CASE_METHOD(SyncedObject, "a conflict stays if neither size fits the checks
 
 TEST_CASE_METHOD(SyncedObject, "a file that must have a record gets no new checksums") {
   corrupt({.kind = IndexChange::Kind::kRemove});
-  store().mustHaveRecord = [](const ObjectId&) { return true; };
+  store().setMustHaveRecord([](const ObjectId&) { return true; });
   CHECK(read(id, 0, 100).error == EIO);
   CHECK(write(id, 0, Bytes(10)) == EIO);
-  CHECK(wait(store().cleanLeftover(id)).errnoOrZero() == EIO);
+  CHECK(wait(store().cleaner().cleanLeftover(id)).errnoOrZero() == EIO);
   reopen();
   CHECK(read(id, 0, kSizeBytes, true).data == data);
 }
@@ -126,9 +126,9 @@ TEST_CASE_METHOD(SyncedObject, "only the right data corrects a checksum with a f
            .record = recordOf(*this, id),
            .chunks = {{0, checksums}}});
   if (GENERATE(false, true)) REQUIRE(write(id, 0, Bytes(1, data[0])) == 0);
-  CHECK_FALSE(*wait(store().restoreBlock(id, 1, Bytes(kBlockBytes))));
+  CHECK_FALSE(*wait(store().scrubber().restoreBlock(id, 1, Bytes(kBlockBytes))));
   CHECK(read(id, 0, kSizeBytes, true).error == EIO);
-  CHECK(*wait(store().restoreBlock(id, 1, std::span(data).first(kBlockBytes))));
+  CHECK(*wait(store().scrubber().restoreBlock(id, 1, std::span(data).first(kBlockBytes))));
   REQUIRE(sync(id) == 0);
   reopen();
   CHECK(read(id, 0, kSizeBytes, true).data == data);

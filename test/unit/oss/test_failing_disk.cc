@@ -39,7 +39,7 @@ TEST_CASE("after a flush that failed no sync is answered well until the next sta
   {
     BrokenDisk disk(fixture, IORING_OP_FSYNC, EIO);
     // Met by the background cleaner, which answers nobody.
-    fixture.store().tick();
+    fixture.store().cleaner().tick();
     fixture.reactor().runUntil([&] { return disk.failures == 1; });
     fixture.reactor().runUntil([&] { return fixture.store().failedObjects() == 1; });
   }
@@ -47,7 +47,7 @@ TEST_CASE("after a flush that failed no sync is answered well until the next sta
   REQUIRE(fixture.sync(id) == EIO);
   REQUIRE(fixture.write(id, 0, data) == EIO);
   REQUIRE(fixture.read(id, 0, 1000).data == data);
-  REQUIRE_FALSE(fixture.wait(fixture.store().cleanAll()));
+  REQUIRE_FALSE(fixture.wait(fixture.store().cleaner().cleanAll()));
   // Others are served on, and their commit tells the next server.
   REQUIRE(fixture.write(other, 0, data) == 0);
   REQUIRE(fixture.sync(other) == 0);
@@ -150,7 +150,7 @@ TEST_CASE("writes do not wait for what cannot be made clean") {
   int before = disk.failures;
   REQUIRE(fixture.write(objectNumber(5), 0, Bytes(10)) == EIO);
   REQUIRE(disk.failures == before);  // put off, not tried in a circle
-  REQUIRE_FALSE(fixture.wait(fixture.store().cleanAll()));
+  REQUIRE_FALSE(fixture.wait(fixture.store().cleaner().cleanAll()));
 }
 
 }  // namespace trainfs::failing_disk_test

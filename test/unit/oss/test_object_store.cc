@@ -113,7 +113,7 @@ TEST_CASE("objects that nobody changes any more are cleaned in the background") 
   std::mt19937_64 random(6);
   for (uint64_t i = 1; i <= 100; ++i)
     REQUIRE(fixture.write(objectNumber(i), 0, randomBytes(random, 1000)) == 0);
-  fixture.store().tick();
+  fixture.store().cleaner().tick();
   fixture.reactor().runUntil([&] { return fixture.store().dirtyObjects() == 0; });
   for (uint64_t i = 1; i <= 100; ++i) REQUIRE_FALSE(recordOf(fixture, objectNumber(i)).dirty);
 }
@@ -128,7 +128,7 @@ TEST_CASE("more objects than may be open, known or dirty at once") {
     REQUIRE(fixture.store().openDescriptors() <= 32);  // while the cleaner holds some
     REQUIRE(fixture.store().dirtyObjects() <= 10);
   }
-  REQUIRE(fixture.wait(fixture.store().cleanAll()));
+  REQUIRE(fixture.wait(fixture.store().cleaner().cleanAll()));
   for (uint64_t i = 1; i <= 60; ++i) {
     auto back = fixture.read(objectNumber(i), 0, 1000);
     REQUIRE(back.data == contents[i - 1]);
@@ -219,7 +219,7 @@ TEST_CASE("the verifier outlives the machine's run if the server stopped in orde
   StoreFixture fixture;
   uint64_t verifier = fixture.index().verifier();
   REQUIRE(fixture.write(objectNumber(1), 0, Bytes(10)) == 0);
-  REQUIRE(fixture.wait(fixture.store().cleanAll()));
+  REQUIRE(fixture.wait(fixture.store().cleaner().cleanAll()));
   fixture.index().noteOrderlyStop();
   fixture.reboot();
   REQUIRE(fixture.index().verifier() == verifier);

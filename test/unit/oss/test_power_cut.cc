@@ -198,7 +198,7 @@ class Lives {
         return history.promise(recorder_->operations());
       case 1:
         if (random_() % 3 != 0) return;
-        REQUIRE(store_.wait(store_.store().cleanAll()));
+        REQUIRE(store_.wait(store_.store().cleaner().cleanAll()));
         for (auto& [other, past] : histories_) past.promise(recorder_->operations());
         return;
       case 2:

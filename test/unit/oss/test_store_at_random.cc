@@ -114,7 +114,7 @@ TEST_CASE("random operations, restarts among them, agree with a model") {
   RandomOperations operations(fixture, seed);
   for (int i = 0; i < 1500; ++i) operations.step();
   operations.checkAll();
-  REQUIRE(fixture.wait(fixture.store().cleanAll()));
+  REQUIRE(fixture.wait(fixture.store().cleaner().cleanAll()));
   fixture.reopen();
   operations.checkAll();
 }
@@ -214,7 +214,7 @@ TEST_CASE("a crowd on one object sees its own writes, with right sums, whatever 
   crowd.run();
   REQUIRE(crowd.wrong() == 0);
   crowd.check();
-  REQUIRE(fixture.wait(fixture.store().cleanAll()));
+  REQUIRE(fixture.wait(fixture.store().cleaner().cleanAll()));
   fixture.reopen();
   crowd.check();
 }

@@ -30,7 +30,7 @@ TEST_CASE("small objects that are cleaned in the background share their commits"
   f.store().setDisk(std::make_unique<InstantFlushes>(f.reactor()));
   for (uint64_t i = 1; i <= 256; ++i) REQUIRE(f.write(objectNumber(i), 0, Bytes(100)) == 0);
   CHECK(f.index().commits() == 0);
-  f.store().tick();
+  f.store().cleaner().tick();
   f.reactor().runUntil([&] { return f.store().dirtyObjects() == 0; });
   CHECK(f.index().commits() <= 12);
 }
@@ -44,7 +44,7 @@ TEST_CASE("small objects that are written back together share the sync of their 
   REQUIRE(f.sync(objectNumber(kObjects + 1)) == 0);
   for (uint64_t i = 1; i <= kObjects; ++i) REQUIRE(f.write(objectNumber(i), 0, Bytes(100)) == 0);
   const uint64_t before = ost.disk.flushes;
-  f.store().tick();
+  f.store().cleaner().tick();
   f.reactor().runUntil([&] { return f.store().dirtyObjects() == 0; });
   CHECK(f.store().failedObjects() == 0);
   CHECK(ost.disk.flushes - before > kObjects);
@@ -61,7 +61,7 @@ TEST_CASE("an error of the write-back is not hidden by a later flush that succee
   StoreFixture f({.idle = std::chrono::milliseconds(0)});
   f.store().setDisk(std::make_unique<FailingWriteBack>(f.reactor()));
   REQUIRE(f.write(objectNumber(1), 0, Bytes(100)) == 0);
-  f.store().tick();
+  f.store().cleaner().tick();
   f.reactor().runUntil([&] { return f.store().dirtyObjects() == 0; });
   CHECK(f.store().failedObjects() == 1);
   CHECK(f.sync(objectNumber(1)) == EIO);

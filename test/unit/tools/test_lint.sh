@@ -65,6 +65,14 @@ for _ in 1 2; do
   reports 'src/base/new.h:.*readability-identifier-naming'
 done
 
+echo "a coroutine must not hold a mutex while it waits"
+fresh
+cp "$root/src/base/task.h" src/base/
+put src/base/new.cc '#include <mutex>' '' '#include "base/task.h"' '' 'trainfs::Task<> hold(std::mutex& mutex) {' \
+  '  const std::lock_guard lock(mutex);' '  co_await std::suspend_always();' '}'
+lint 1 src/base/new.cc
+reports 'src/base/new.cc:.*misc-coroutine-hostile-raii'
+
 echo "removing an exemption invalidates a cached result"
 fresh
 sed -i /small_file/d tools/dev/lint/exempt.txt
@@ -147,7 +155,7 @@ exempt() { # FILE LINE...
 }
 exempt src/mds/server/rpc/server.h ''
 exempt src/mds/base/condition.h ''
-exempt src/oss/loop/task.h '#include "mds/server/rpc/server.h"'
+exempt src/oss/loop/reactor.h '#include "mds/server/rpc/server.h"'
 exempt include/trainfs/base/timer.h '#include <kj/async.h>'
 exempt src/mds/state/ops/names/op_link.cc '#include "mds/server/rpc/server.h"' '#include "../../../server/rpc/server.h"' \
   '# include <mds/state/ops/../../server/rpc/server.h>' '#include "trainfs/base/timer.h"' '#include "mds/base/condition.h"'
@@ -156,7 +164,7 @@ lint 1
 for line in 1 2 3; do reports "op_link.cc:$line: .*higher layer"; done
 reports 'op_link.cc:4: .*event loop'
 reports 'op_link.cc:5: .*store is the only'
-reports 'task.h:1: .*oss must not include mds'
+reports 'reactor.h:1: .*oss must not include mds'
 reports 'client.h:1: .*FUSE'
 
 echo "a folder needs a layer"

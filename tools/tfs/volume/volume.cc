@@ -25,7 +25,6 @@ namespace {
 
 using library::Call;
 using library::Found;
-using library::Task;
 
 constexpr uint32_t kVolumeConnectSeconds = 15;  // as other commands wait for an election
 constexpr size_t kEntriesPerRead = 64;
@@ -68,7 +67,7 @@ Result<VolumeFile> volumeFileOf(const Result<Found>& found) {
 
 // The library would resolve an absolute link from the root of the file system. On a mount it leads
 // to a path of the node.
-Task<Found> findWithoutAbsoluteLinks(Call& call, std::string path, bool followsLast) {
+Task<Result<Found>> findWithoutAbsoluteLinks(Call& call, std::string path, bool followsLast) {
   int links = 0;
   for (size_t start = 0;;) {
     const size_t end = std::min(path.find('/', path.find_first_not_of('/', start)), path.size());
@@ -88,16 +87,16 @@ Task<Found> findWithoutAbsoluteLinks(Call& call, std::string path, bool followsL
   }
 }
 
-// Runs act(call, found), which returns a Task<T>, if the caller is root.
+// Runs act(call, found), which returns a Task<Result<T>>, if the caller is root.
 template <typename T, typename Act>
-Task<T> actAsRoot(Call& call, InodeId inode, const Act& act) {
+Task<Result<T>> actAsRoot(Call& call, InodeId inode, const Act& act) {
   if (!call.isRoot()) co_return Errno(EPERM);
   const auto found = co_await call.refresh(call.client().inodes().obtain(inode));
   if (!found) co_return found.errnoOrZero() == ESTALE ? Errno(ENOENT) : found.error();
   co_return co_await act(call, *found);
 }
 
-Task<Done> storeProject(Call& call, const Found& found, uint32_t project, bool inherits) {
+Task<Status> storeProject(Call& call, const Found& found, uint32_t project, bool inherits) {
   if (const auto writable = call.mayChange(); !writable) co_return writable;
   const uint32_t others = found.attributes.flags & ~(FS_PROJINHERIT_FL | kInodeMarks);
   const SetAttrOp op{.inode = found.id(),
@@ -107,7 +106,7 @@ Task<Done> storeProject(Call& call, const Found& found, uint32_t project, bool i
   co_return co_await call.start<Done>(client::ops::setAttributesAndInvalidate, found.inode(), op);
 }
 
-Task<std::vector<NameOf>> fetchNames(Call& call, InodeId inode) {
+Task<Result<std::vector<NameOf>>> fetchNames(Call& call, InodeId inode) {
   if (!call.isRoot()) co_return Errno(EPERM);
   std::vector<NameOf> names;
   for (NameCursor after;;) {
@@ -133,7 +132,7 @@ struct WalkLevel {
   std::deque<std::string> names;  // that have been read, and not visited
 };
 
-Task<size_t> readLevel(Call& call, WalkLevel& level) {
+Task<Result<size_t>> readLevel(Call& call, WalkLevel& level) {
   const auto found = co_await call.refresh(call.client().inodes().obtain(level.directory));
   if (!found) co_return found.errnoOrZero() == ESTALE ? Errno(ENOENT) : found.error();
   if (const auto allowed = co_await call.may(*found, kMayRead | kMayExecute); !allowed)

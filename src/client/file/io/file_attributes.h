@@ -11,6 +11,15 @@ class FileAttributes {
   FileAttributes(IoContext& io, FileReports& reports) : io_(io), reports_(reports) {}
 
   void get(InodePtr inode, Answer<Inodes::Taken> answer);
+  auto get(const InodePtr& inode) {
+    return awaitCallback<Result<Inodes::Taken>>(
+        [this, inode](auto done) { get(inode, std::move(done)); });
+  }
+  // True: get() would answer from the cache.
+  bool areValid(Inode& inode) const {
+    const MutexLock lock(inode.mutex);
+    return inode.hasValidSize() && io_.coherence.mayCache();
+  }
   // Does not wait for an OST that is down: the result may be `estimated`.
   void getOrEstimate(InodePtr inode, Answer<Inodes::Taken> answer);
   // The same, but a removed inode has its last attributes, with no links. The MDS does not know

@@ -31,6 +31,40 @@ bool isSharedUpTo(Inode& inode, uint64_t sizeBytes) {
   return inode.layout && inode.layout->isShared() && sizeBytes <= inode.present().sizeBytes;
 }
 
+bool hasUnsettledTruncation(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.cutUnknown;
+}
+
+struct PunchPlan {
+  std::vector<ObjectExtent> extents;
+  bool isShared = false;
+};
+
+// Sets `ticket`, which must be null.
+Result<PunchPlan> planPunch(Inode& inode, FileRange range, LayoutGuard::Ticket& ticket) {
+  const MutexLock lock(inode.mutex);
+  ticket = inode.layoutGuard.admit();
+  const uint64_t size = inode.present().sizeBytes;
+  inode.allocation.noteHole();
+  if (!inode.layout) return Errno(EIO);
+  if (inode.isReleased()) return Errno(kFileIsReleased);
+  PunchPlan plan;
+  if (range.offsetBytes >= size) return plan;
+  range.lengthBytes = std::min(range.lengthBytes, roundUpToAllocation(size) - range.offsetBytes);
+  plan.extents = striping::objectRanges(inode.id, *inode.layout, range, true);
+  plan.isShared = inode.layout->isShared() && !plan.extents.empty();
+  return plan;
+}
+
+void notePunched(Inode& inode, const std::vector<ObjectExtent>& extents,
+                 const Result<Verifiers>& verifiers) {
+  const MutexLock lock(inode.mutex);
+  if (!verifiers) return inode.unsynced.noteFailure();
+  for (size_t i = 0; i < extents.size(); ++i)
+    inode.noteUnsynced({extents[i].object, extents[i].chain}, (*verifiers)[i]);
+}
+
 }  // namespace
 
 // The reply to a change lacks the size if another client has set attributes since one of this
@@ -51,21 +85,22 @@ void FileChanges::setAttributes(InodePtr inode, Identity identity, SetAttrOp op,
   answer = layouts_.orAgain(inode, answer,
                             [=, this] { setAttributes(inode, identity, op, answer, isUnwanted); });
   if (auto* dirops = io_.mds.asyncDirops()) dirops->hurry(inode->id);
-  // Alone on the inode: no write across a new size or new flags, and no report under way.
-  exclusively(inode, [=, this, answer = std::move(answer)](Pass pass) {
-    auto set = [=, this](Result<Inodes::Taken> taken) {
-      if (!taken) return answer(taken.error());
-      inode->syncs->exclusive([=, this](Pass syncPass) {
-        auto finish = [answer, pass, syncPass](Result<Inodes::Taken> set) { answer(set); };
-        io_.writeBack.flush(inode, [=, this] {
-          if (isUnwanted && isUnwanted()) return finish(Errno(EINTR));
-          setAttributesNow(inode, identity, op, finish);
-        });
-      });
-    };
-    if (op.mask & kSetSize) return attributes_.get(inode, set);
-    set(Inodes::Taken{});
-  });
+  spawn(serveSetAttributes(std::move(inode), std::move(identity), op, std::move(answer),
+                           std::move(isUnwanted)));
+}
+
+// No write may cross a new size or new flags, and no report may be in flight.
+Task<> FileChanges::serveSetAttributes(InodePtr inode, Identity identity, SetAttrOp op,
+                                       Answer<Inodes::Taken> answer,
+                                       std::function<bool()> isUnwanted) {
+  const Access access = co_await exclusively(inode);
+  if (op.mask & kSetSize) {
+    if (const auto taken = co_await attributes_.get(inode); !taken) co_return answer(taken.error());
+  }
+  const Access syncing = co_await inode->syncs->exclusive();
+  co_await io_.writeBack.flush(inode);
+  if (isUnwanted && isUnwanted()) co_return answer(Errno(EINTR));
+  answer(co_await apply(inode, identity, op));
 }
 
 void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identity, SetAttrOp op,
@@ -133,122 +168,84 @@ void FileChanges::cutIfNeeded(Inode& inode, SetAttrOp& op) {
 
 void FileChanges::punch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer) {
   answer = layouts_.orAgain(inode, answer, [=, this] { punch(inode, range, extend, answer); });
-  exclusively(inode, [=, this, answer = std::move(answer)](Pass pass) {
-    attributes_.get(inode, [=, this](Result<Inodes::Taken> taken) {
-      if (!taken) return answer(taken.error());
-      auto finish = [answer, pass](Status status) { answer(status); };
-      if (!extend) return punchNow(inode, range, finish);
-      extendNow(inode, range.endBytes(), [=, this](Status extended) {
-        if (!extended) return finish(extended);
-        punchNow(inode, range, finish);
-      });
-    });
-  });
+  spawn(servePunch(std::move(inode), range, extend, std::move(answer)));
 }
 
-void FileChanges::punchNow(const InodePtr& inode, FileRange range, Answer<Done> answer) {
-  bool cutUnknown;
-  {
-    const MutexLock lock(inode->mutex);
-    cutUnknown = inode->cutUnknown;
-  }
-  if (cutUnknown)
-    return writes_.whenCutIsKnown(inode, [=, this, answer = std::move(answer)](Status known) {
-      if (!known) return answer(known);
-      punchNow(inode, range, answer);
-    });
-  writes_.zeroOnMdt(inode, range, [=, this, answer = std::move(answer)](Status zeroed) {
-    if (!zeroed) return answer(zeroed);
-    io_.writeBack.flush(inode, [=, this] { punchObjects(inode, range, answer); });
-  });
+Task<> FileChanges::servePunch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer) {
+  const Access access = co_await exclusively(inode);
+  if (const auto taken = co_await attributes_.get(inode); !taken) co_return answer(taken.error());
+  Status status = Done{};
+  if (extend) status = co_await extendNow(inode, range.endBytes());
+  while (status && hasUnsettledTruncation(*inode))
+    status = co_await writes_.settleTruncation(inode);
+  if (status) status = co_await writes_.zeroOnMdt(inode, range);
+  if (status) status = co_await punchObjects(inode, range);
+  if (status) status = co_await reports_.tellPages(inode);
+  answer(status);
 }
 
-void FileChanges::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> answer) {
-  std::vector<ObjectExtent> extents;
-  bool placed;
-  bool isShared = false, isReleased = false;
-  const auto whenEvicted = layouts_.evicted(inode->id.birthMdt());
-  LayoutGuard::Ticket ticket;
-  {
-    const MutexLock lock(inode->mutex);
-    ticket = inode->layoutGuard.admit();
-    uint64_t size = inode->present().sizeBytes;
-    placed = inode->layout != nullptr;
-    isReleased = inode->isReleased();
-    if (placed && !isReleased && range.offsetBytes < size) {
-      FileRange inside{range.offsetBytes,
-                       std::min(range.lengthBytes, roundUpToAllocation(size) - range.offsetBytes)};
-      extents = striping::objectRanges(inode->id, *inode->layout, inside, true);
-      isShared = inode->layout->isShared() && !extents.empty();
+Task<Status> FileChanges::punchObjects(const InodePtr& inode, FileRange range) {
+  co_await io_.writeBack.flush(inode);
+  for (;;) {
+    const auto evicted = layouts_.evicted(inode->id.birthMdt());
+    LayoutGuard::Ticket ticket;
+    const auto plan = planPunch(*inode, range, ticket);
+    if (!plan) co_return plan.error();
+    if (!ticket) {
+      if (const Status known = co_await layouts_.confirmLayout(inode); !known) co_return known;
+      continue;
     }
-    inode->allocation.noteHole();
+    if (plan->isShared) {
+      ticket = nullptr;  // a clone's pause must not wait for the copy
+      if (const Status copied = co_await layouts_.unshare(inode); !copied) co_return copied;
+      continue;
+    }
+
+    Result<Verifiers> verifiers = Verifiers{};
+    if (!plan->extents.empty()) {
+      verifiers = co_await awaitCallback<Result<Verifiers>>(
+          [&](auto done) { io_.data.punchUnless(evicted, plan->extents, std::move(done)); });
+    }
+    notePunched(*inode, plan->extents, verifiers);
+    if (verifiers) {
+      writes_.noteModified(inode);
+      co_return Done{};
+    }
+    if (*evicted && !io_.data.isRemoved(inode->id)) continue;
+    writes_.noteMaybeModified(inode);
+    co_return verifiers.error();
   }
-  if (!placed) return answer(Errno(EIO));
-  if (isReleased) return answer(Errno(kFileIsReleased));
-  if (!ticket || isShared) {
-    auto again = [=, this](Status ready) {
-      if (!ready) return answer(ready);
-      punchObjects(inode, range, answer);
-    };
-    if (!std::exchange(ticket, nullptr)) return layouts_.confirmLayout(inode, again);
-    return layouts_.unshare(inode, again);
-  }
-  std::vector<ObjectRef> objects;
-  for (auto& extent : extents) objects.push_back({extent.object, extent.chain});
-  auto punched = [=, this, ticket = std::move(ticket)](Result<Verifiers> verifiers) {
-    {
-      const MutexLock lock(inode->mutex);
-      if (!verifiers) inode->unsynced.noteFailure();
-      for (size_t i = 0; verifiers && i < objects.size(); ++i)
-        inode->noteUnsynced(objects[i], (*verifiers)[i]);
-    }
-    if (!verifiers) {
-      if (*whenEvicted && !io_.data.isRemoved(inode->id)) return punchObjects(inode, range, answer);
-      writes_.noteMaybeModified(inode);
-      return answer(verifiers.error());
-    }
-    writes_.noteModified(inode);
-    reports_.tellPages(inode, answer);
-  };
-  if (extents.empty()) return punched(Verifiers{});
-  io_.data.punchUnless(whenEvicted, std::move(extents), punched);
 }
 
 void FileChanges::extend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer) {
   answer = layouts_.orAgain(inode, answer, [=, this] { extend(inode, sizeBytes, answer); });
-  inode->access->exclusive([=, this, answer = std::move(answer)](Pass pass) {
-    attributes_.get(inode, [=, this](Result<Inodes::Taken> taken) {
-      if (!taken) return answer(taken.error());
-      if (seemsReleased(*inode)) return answer(Errno(kFileIsReleased));
-      // The report of a new mtime counts as a write, and would make a bucket's clean file dirty.
-      if (isSharedUpTo(*inode, sizeBytes)) return answer(Done{});
-      extendNow(inode, sizeBytes, [=, this](Status status) {
-        (void)pass;
-        if (status)
-          writes_.noteModified(inode);  // as local file systems do, also if it was long enough
-        answer(status);
-      });
-    });
-  });
+  spawn(serveExtend(std::move(inode), sizeBytes, std::move(answer)));
+}
+
+Task<> FileChanges::serveExtend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer) {
+  const Access access = co_await inode->access->exclusive();
+  if (const auto taken = co_await attributes_.get(inode); !taken) co_return answer(taken.error());
+  if (seemsReleased(*inode)) co_return answer(Errno(kFileIsReleased));
+  // The report of a new mtime counts as a write, and would make a bucket's clean file dirty.
+  if (isSharedUpTo(*inode, sizeBytes)) co_return answer(Done{});
+  const Status status = co_await extendNow(inode, sizeBytes);
+  if (status) writes_.noteModified(inode);  // as local file systems do, also if it was long enough
+  answer(status);
 }
 
 // No object records the new size, so the MDS must know it before the caller does. It needs
 // exclusive access.
-void FileChanges::extendNow(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer) {
-  bool grows;
+Task<Status> FileChanges::extendNow(const InodePtr& inode, uint64_t sizeBytes) {
   {
     const MutexLock lock(inode->mutex);
-    grows = sizeBytes > inode->present().sizeBytes;
-    if (grows) inode->allocation.noteHole();
+    if (sizeBytes <= inode->present().sizeBytes) co_return Done{};
+    inode->allocation.noteHole();
   }
-  if (!grows) return answer(Done{});  // not under the lock: what comes next takes it
-  inode->syncs->exclusive([=, this, answer = std::move(answer)](Pass pass) {
-    SetAttrOp op{.inode = inode->id, .mask = kGrowSize, .sizeBytes = sizeBytes};
-    auto finish = [answer, pass](Result<Inodes::Taken> set) {
-      answer(set ? Status(Done{}) : Status(set.error()));
-    };
-    io_.writeBack.flush(inode, [=, this] { setAttributesNow(inode, {}, op, finish); });
-  });
+  const Access syncing = co_await inode->syncs->exclusive();
+  co_await io_.writeBack.flush(inode);
+  const SetAttrOp op{.inode = inode->id, .mask = kGrowSize, .sizeBytes = sizeBytes};
+  const auto set = co_await apply(inode, {}, op);
+  co_return set ? Status(Done{}) : Status(set.error());
 }
 
 }  // namespace trainfs::client

@@ -30,9 +30,20 @@ class FileChanges {
   void setAttributesNow(const InodePtr& inode, const Identity& identity, SetAttrOp op,
                         Answer<Inodes::Taken> answer);
   void cutIfNeeded(Inode& inode, SetAttrOp& op);
-  void punchNow(const InodePtr& inode, FileRange range, Answer<Done> answer);
-  void punchObjects(const InodePtr& inode, FileRange range, Answer<Done> answer);
-  void extendNow(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer);
+  // Awaits setAttributesNow().
+  auto apply(const InodePtr& inode, const Identity& identity, const SetAttrOp& op) {
+    return awaitInsideCallback<Result<Inodes::Taken>>(
+        [=, this](auto done) { setAttributesNow(inode, identity, op, std::move(done)); });
+  }
+
+  // These answer while they have exclusive access.
+  Task<> serveSetAttributes(InodePtr inode, Identity identity, SetAttrOp op,
+                            Answer<Inodes::Taken> answer, std::function<bool()> isUnwanted);
+  Task<> servePunch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer);
+  Task<> serveExtend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer);
+
+  Task<Status> punchObjects(const InodePtr& inode, FileRange range);
+  Task<Status> extendNow(const InodePtr& inode, uint64_t sizeBytes);
 
   IoContext& io_;
   FileReports& reports_;

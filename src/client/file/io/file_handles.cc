@@ -7,105 +7,118 @@
 namespace trainfs::client {
 
 void FileHandles::open(InodePtr inode, bool writing, Answer<Done> answer) {
+  spawn(runOpen(std::move(inode), writing, std::move(answer)));
+}
+
+Task<> FileHandles::runOpen(InodePtr inode, bool writing, Answer<Done> answer) {
   if (auto* dirops = io_.mds.asyncDirops()) dirops->hurry(inode->id);
   if (writing) io_.writeBack.prepare(inode->id.birthMdt());
   io_.inodes.addHandle(inode, writing);
-  auto opened = [=, this](Status status) {
-    if (!status) close(inode, writing);
-    answer(status);
-  };
-  // After the handle is there: either this open sees a removal, or the removal sees it.
-  bool mayNeedNobody = removals_ == 0;
-  {
-    const MutexLock lock(inode->mutex);
-    mayNeedNobody = mayNeedNobody && !writing && !inode->open.isReleasing() &&
-                    io_.coherence.mayCache() && (!inode->known || inode->kept);
-  }
-  if (!mayNeedNobody) return openInTurn(inode, writing, opened);
-  // A reader with a delegation sends no request. The MDS learns of the open when it recalls.
-  attributes_.get(inode, [=, this](Result<Inodes::Taken> taken) {
-    if (!taken) return opened(taken.error());
-    if (removals_ == 0 && io_.isAlone(inode)) return needReadGrant(inode->id, opened);
-    openInTurn(inode, writing, opened);
-  });
+  Access access;
+  auto opening = writing ? openInTurn(inode, true, access) : openForReading(inode, access);
+  const Status status = co_await opening;
+  if (!status) close(inode, writing);
+  answer(status);
 }
 
-// The grant proves the open to the MDS later, and a file must not open that cannot be read.
-void FileHandles::needReadGrant(InodeId id, const Answer<Done>& answer) {
-  if (reads_.mayRead(id)) return answer(Done{});
-  io_.inodes.grants()->fetch(id, [=, this](Status fetched) {
-    answer(fetched && !reads_.mayRead(id) ? Errno(EACCES) : fetched);
-  });
+// After the handle is there: either this open sees a removal, or the removal sees it.
+bool FileHandles::mayOpenWithoutRequest(Inode& inode) const {
+  if (removals_ != 0) return false;
+  const MutexLock lock(inode.mutex);
+  return !inode.open.isReleasing() && io_.coherence.mayCache() && (!inode.known || inode.kept);
+}
+
+// A reader with a delegation sends no request. The MDS learns of the open when it recalls.
+Task<Status> FileHandles::openForReading(const InodePtr& inode, Access& access) {
+  if (!mayOpenWithoutRequest(*inode)) co_return co_await openInTurn(inode, false, access);
+  if (!attributes_.areValid(*inode)) {
+    const auto taken = co_await attributes_.get(inode);
+    if (!taken) co_return taken.error();
+  }
+  if (removals_ != 0 || !io_.isAlone(inode)) co_return co_await openInTurn(inode, false, access);
+
+  // The grant proves the open to the MDS later, and a file must not open that cannot be read.
+  if (reads_.mayRead(inode->id)) co_return Done{};
+  const Status fetched = co_await awaitCallback<Status>(
+      [&](auto done) { io_.inodes.grants()->fetch(inode->id, std::move(done)); });
+  if (fetched && !reads_.mayRead(inode->id)) co_return Errno(EACCES);
+  co_return fetched;
 }
 
 // A writer waits for the last report of an earlier one. Only that report says that the writing has
 // ended, and only it is sent under exclusive access.
-void FileHandles::openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer) {
-  answer = layouts_.orAgain(inode, answer, [=, this] { openInTurn(inode, writing, answer); });
-  auto tell = [=, this](Pass pass) {
-    OpenFile file{inode->id, writing};
-    {
-      MutexLock lock(inode->mutex);
-      file.executing = !writing && inode->open.isExecuting();
-      if (writing && inode->open.told() == OpenState::Told::kMarked && inode->isLent() &&
-          io_.coherence.mayCache()) {
-        lock.unlock();
-        return answer(Done{});
-      }
+Task<Status> FileHandles::openInTurn(const InodePtr& inode, bool writing, Access& access) {
+  for (;;) {
+    if (writing)
+      access = co_await inode->access->exclusive();
+    else
+      access = co_await inode->access->shared();
+    const Status opened = co_await openAtMds(*inode, writing);
+    const int error = opened.errnoOrZero();
+    if (error != EINPROGRESS && error != kObjectsAreShared) co_return opened;
+
+    access.reset();
+    if (error == EINPROGRESS) {  // the MDS wants a recall acknowledged first
+      co_await awaitCallback([this](auto done) { io_.recalls.afterAll(std::move(done)); });
+    } else {
+      const Status unshared = co_await layouts_.unshare(inode);
+      if (!unshared) co_return unshared;
     }
-    auto askedAt = io_.inodes.now();
-    io_.mds.open(file, [=, this, pass = pass](Result<Node> node) {
-      if (node.errnoOrZero() == EINPROGRESS) return answer(node.error());  // it was not recorded
-      {
-        const MutexLock lock(inode->mutex);
-        inode->open.raiseTo(writing ? OpenState::Told::kWriting : OpenState::Told::kOpen);
-      }
-      if (!node) return answer(node.error());
-      io_.inodes.take(*inode, *node, askedAt);
-      if (writing && node->shared) io_.inodes.tellGrowth(*inode);
-      MutexLock lock(inode->mutex);
-      if (writing) inode->open.raiseTo(OpenState::Told::kMarked);
-      // If a recall has overtaken the reply, writes must still be timed after the recorded mtime.
-      if (writing && !inode->known && node->attributes.ctime >= inode->attributes.ctime) {
-        inode->attributes.mtime = node->attributes.mtime;
-        inode->attributes.ctime = node->attributes.ctime;
-      }
-      if (writing) reports_.noteRoom(*inode, node->room);
-      if (!inode->unreported.any()) inode->allocation.adopt(inode->attributes);
-      lock.unlock();
-      answer(Done{});
-    });
-  };
-  if (writing)
-    inode->access->exclusive(tell);
-  else
-    inode->access->shared(tell);
+  }
 }
 
-// The last report has to cover the write-backs that were answered early.
+Task<Status> FileHandles::openAtMds(Inode& inode, bool writing) {
+  OpenFile file{inode.id, writing};
+  {
+    const MutexLock lock(inode.mutex);
+    file.executing = !writing && inode.open.isExecuting();
+    if (writing && inode.open.told() == OpenState::Told::kMarked && inode.isLent() &&
+        io_.coherence.mayCache())
+      co_return Done{};
+  }
+  const Instant askedAt = io_.inodes.now();
+  const auto node =
+      co_await awaitCallback<Result<Node>>([&](auto done) { io_.mds.open(file, std::move(done)); });
+  if (node.errnoOrZero() == EINPROGRESS) co_return node.error();  // it was not recorded
+  {
+    const MutexLock lock(inode.mutex);
+    inode.open.raiseTo(writing ? OpenState::Told::kWriting : OpenState::Told::kOpen);
+  }
+  if (!node) co_return node.error();
+  noteOpened(inode, writing, *node, askedAt);
+  co_return Done{};
+}
+
+void FileHandles::noteOpened(Inode& inode, bool writing, const Node& node, Instant askedAt) {
+  io_.inodes.take(inode, node, askedAt);
+  if (writing && node.shared) io_.inodes.tellGrowth(inode);
+  const MutexLock lock(inode.mutex);
+  if (writing) inode.open.raiseTo(OpenState::Told::kMarked);
+  // If a recall has overtaken the reply, writes must still be timed after the recorded mtime.
+  if (writing && !inode.known && node.attributes.ctime >= inode.attributes.ctime) {
+    inode.attributes.mtime = node.attributes.mtime;
+    inode.attributes.ctime = node.attributes.ctime;
+  }
+  if (writing) reports_.noteRoom(inode, node.room);
+  if (!inode.unreported.any()) inode.allocation.adopt(inode.attributes);
+}
+
 void FileHandles::close(InodePtr inode, bool writing) {
-  if (!writing) return closeNow(inode, false);
-  inode->writes.afterWriteBacks(PendingWrites::Stage::kStored,
-                                [=, this] { closeNow(inode, true); });
+  if (writing) return spawn(closeWriter(std::move(inode)));
+  if (io_.inodes.dropHandle(inode, false).last) releaseInTurn(inode);
 }
 
-void FileHandles::closeNow(const InodePtr& inode, bool writing) {
-  auto left = io_.inodes.dropHandle(inode, writing);
+Task<> FileHandles::closeWriter(InodePtr inode) {
+  // The last report has to cover the write-backs that were answered early.
+  co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kStored);
+  if (!io_.inodes.dropHandle(inode, true).lastWriter) co_return;
   // Without the last report the MDS recovers the size, which changes the file's times. So a planned
   // restart waits for it.
-  auto record = shareRecord(left.lastWriter ? inode->records : nullptr,
-                            ChangeRecord{inode->id, ChangeRecord::Stage::kClosing});
-  auto report = [=, this] {
-    inode->access->exclusive([=, this](Pass pass) {
-      reportLast(inode, std::make_shared<std::pair<Pass, Pass>>(record, std::move(pass)));
-    });
-  };
-  if (left.lastWriter && io_.isAlone(inode) && !Inodes::isUnlinked(*inode))
-    io_.mds.soon(report);
-  else if (left.lastWriter)
-    report();
-  else if (left.last)
-    releaseInTurn(inode);
+  const auto record =
+      shareRecord(inode->records, ChangeRecord{inode->id, ChangeRecord::Stage::kClosing});
+  if (io_.isAlone(inode) && !Inodes::isUnlinked(*inode))
+    co_await awaitInsideCallback([this](auto done) { io_.mds.soon(std::move(done)); });
+  co_await reportAndRelease(inode);
 }
 
 // The last report may not be queued yet. It must come first, because it needs the open state.
@@ -114,36 +127,36 @@ void FileHandles::releaseInTurn(const InodePtr& inode) {
     const MutexLock lock(inode->mutex);
     if (!inode->open.needsRelease()) return;
   }
-  inode->access->exclusive([=, this](Pass pass) { reportLast(inode, std::move(pass)); });
+  spawn(reportAndRelease(inode));
 }
 
-void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
-  if (staysOpenForLateChanges(inode)) return;
+Task<> FileHandles::reportAndRelease(InodePtr inode) {
+  const Access access = co_await inode->access->exclusive();
+  if (staysOpenForLateChanges(inode)) co_return;
   bool report;
   {
     const MutexLock lock(inode->mutex);
-    if (inode->open.hasWriters()) return;  // opened again meanwhile
+    if (inode->open.hasWriters()) co_return;  // opened again meanwhile
     // With nothing to report, the release ends the writing, but it waits for the readers. Each
     // fsync has reported the size. Only this report has the allocated bytes of a sparse file.
     report = inode->unreported.any() || (inode->open.told() >= OpenState::Told::kWriting &&
                                          (inode->open.hasHandles() || inode->isUnmeasured()));
   }
-  if (!report) return releaseIfClosed(inode, std::move(pass));
-  reports_.measure(inode, [=, this](Measured measured) {
-    // One report after another: with the last one the right to send any is gone.
-    inode->syncs->exclusive([=, this](Pass syncPass) {
-      reports_.send(inode, false, measured, MdsClient::Urgency::kOrdinary,
-                    [=, this](Status status) {
-                      (void)syncPass;
-                      if (!status) {
-                        const MutexLock lock(inode->mutex);
-                        // An fsync may have reported the changes while this waited.
-                        if (inode->unreported.any()) inode->losses.addForHandles();
-                      }
-                      releaseIfClosed(inode, pass);
-                    });
-    });
+  if (!report) co_return co_await releaseIfClosed(*inode);
+
+  const auto measured = co_await awaitCallback<Measured>(
+      [this, inode](auto done) { reports_.measure(inode, std::move(done)); });
+  // One report after another: with the last one the right to send any is gone.
+  Access syncAccess = co_await inode->syncs->exclusive();
+  const Status reported = co_await awaitCallback<Status>([this, inode, measured](auto done) {
+    reports_.send(inode, false, measured, MdsClient::Urgency::kOrdinary, std::move(done));
   });
+  if (!reported) {
+    const MutexLock lock(inode->mutex);
+    // An fsync may have reported the changes while this waited.
+    if (inode->unreported.any()) inode->losses.addForHandles();
+  }
+  co_await releaseIfClosed(*inode, std::move(syncAccess));
 }
 
 // A write or punch that has timed out on a `soft` mount can still reach its OST. The file stays
@@ -190,21 +203,23 @@ void FileHandles::noteReplaced(InodeId id) {
 
 // Tells the MDS that no handle is left, if it was told of one or keeps the unlinked file for this
 // client. Under exclusive access until it is answered, so that it cannot undo the next open.
-void FileHandles::releaseIfClosed(const InodePtr& inode, Pass pass) {
+Task<> FileHandles::releaseIfClosed(Inode& inode, Access syncAccess) {
   {
-    const MutexLock lock(inode->mutex);
-    if (!inode->open.needsRelease()) return;
-    inode->open.beginRelease();
-    reports_.dropRoom(*inode);
+    const MutexLock lock(inode.mutex);
+    if (!inode.open.needsRelease()) co_return;
+    inode.open.beginRelease();
+    reports_.dropRoom(inode);
   }
-  // An open that has begun meanwhile waits for the pass, and then sends its request.
-  io_.mds.release(inode->id, [this, inode, pass](Status) {
-    // The MDS now removes an unlinked file without a recall. A process that has looked it up may
-    // still be about to open it.
-    if (io_.inodes.isUnlinked(*inode)) io_.inodes.forgetRemoved(inode->id);
-    const MutexLock lock(inode->mutex);
-    inode->open.endRelease();
+  // An open that has begun meanwhile waits for access, and then sends its request.
+  (void)co_await awaitCallback<Status>([&](auto done) {
+    const Access untilQueued = std::move(syncAccess);
+    io_.mds.release(inode.id, std::move(done));
   });
+  // The MDS now removes an unlinked file without a recall. A process that has looked it up may
+  // still be about to open it.
+  if (Inodes::isUnlinked(inode)) io_.inodes.forgetRemoved(inode.id);
+  const MutexLock lock(inode.mutex);
+  inode.open.endRelease();
 }
 
 }  // namespace trainfs::client

@@ -3,6 +3,7 @@
 
 #include <atomic>
 
+#include "base/task.h"
 #include "client/file/io/file_reads.h"
 
 namespace trainfs::client {
@@ -16,13 +17,23 @@ class FileHandles {
   // The inode counts as open from the answer on, or from the call if a reader needs no request.
   void open(InodePtr inode, bool writing, Answer<Done> answer);
   void close(InodePtr inode, bool writing);
-  // Keep the result while removing a directory entry, from before checking what is open. Opens go
-  // to the MDS meanwhile, which orders them with the removal.
-  std::shared_ptr<void> removing() {
-    io_.mds.hurry();  // or a file that was closed would be kept as an open one
-    ++removals_;
-    return {nullptr, [this](void*) { --removals_; }};
-  }
+
+  // Held while removing a directory entry, from before checking what is open. Opens go to the MDS
+  // meanwhile, which orders them with the removal.
+  class Removal {
+   public:
+    explicit Removal(FileHandles& handles) : handles_(handles) {
+      handles_.io_.mds.hurry();  // or a file that was closed would be kept as an open one
+      ++handles_.removals_;
+    }
+    ~Removal() { --handles_.removals_; }
+    Removal(const Removal&) = delete;
+    Removal& operator=(const Removal&) = delete;
+
+   private:
+    FileHandles& handles_;
+  };
+
   // A link to the inode was removed, or a rename may have replaced it. The MDS keeps an unlinked
   // file until this client reports that the last handle is closed.
   void noteUnlinked(const InodePtr& inode);
@@ -31,14 +42,21 @@ class FileHandles {
   size_t lateFences() const { return lateFences_; }
 
  private:
-  void needReadGrant(InodeId id, const Answer<Done>& answer);
-  void openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer);
-  void closeNow(const InodePtr& inode, bool writing);
+  Task<> runOpen(InodePtr inode, bool writing, Answer<Done> answer);
+  // These two leave in `access` the access under which the MDS has replied.
+  Task<Status> openForReading(const InodePtr& inode, Access& access);
+  Task<Status> openInTurn(const InodePtr& inode, bool writing, Access& access);
+  bool mayOpenWithoutRequest(Inode& inode) const;
+  Task<Status> openAtMds(Inode& inode, bool writing);
+  void noteOpened(Inode& inode, bool writing, const Node& node, Instant askedAt);
+
+  Task<> closeWriter(InodePtr inode);
   // True: the file has got another handle, whose close makes the last report.
   bool staysOpenForLateChanges(const InodePtr& inode);
-  void reportLast(const InodePtr& inode, Pass pass);
   void releaseInTurn(const InodePtr& inode);
-  void releaseIfClosed(const InodePtr& inode, Pass pass);
+  Task<> reportAndRelease(InodePtr inode);
+  // `syncAccess` ends when the request is queued.
+  Task<> releaseIfClosed(Inode& inode, Access syncAccess = {});
 
   IoContext& io_;
   FileReports& reports_;

@@ -27,21 +27,20 @@ void FileLayouts::doubtLayouts(uint16_t mdt) {
   io_.writeBack.lose(mdt);
 }
 
-void FileLayouts::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout,
-                             bool hasFailed, Answer<bool> next) {
-  auto hasMoved = [inode, layout = std::move(layout)] {
+Task<Result<bool>> FileLayouts::checkMoved(const InodePtr& inode, const Layout& layout,
+                                           bool hasFailed) {
+  const auto hasMoved = [&] {
     const MutexLock lock(inode->mutex);
-    return inode->layout && inode->layout->generation > layout->generation;
+    return inode->layout && inode->layout->generation > layout.generation;
   };
-  attributes_.getOrEstimate(inode, [=, this, next = std::move(next)](const auto& taken) {
-    if (!taken) return next(taken.error());
-    if (const bool moved = hasMoved(); moved || !hasFailed) return next(moved);
-    // The move of a shared file does not recall it from its writers, or from the mover.
-    confirmLayout(inode, [=](Status confirmed) {
-      if (!confirmed) return next(confirmed.error());
-      next(hasMoved());
-    });
-  });
+  const auto taken = co_await awaitCallback<Result<Inodes::Taken>>(
+      [this, inode](auto done) { attributes_.getOrEstimate(inode, std::move(done)); });
+  if (!taken) co_return taken.error();
+  if (const bool moved = hasMoved(); moved || !hasFailed) co_return moved;
+  // The move of a shared file does not recall it from its writers, or from the mover.
+  if (const Status confirmed = co_await confirmLayout(inode); !confirmed)
+    co_return confirmed.error();
+  co_return hasMoved();
 }
 
 void FileLayouts::unshare(const InodePtr& inode, Answer<Done> answer) {

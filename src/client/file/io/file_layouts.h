@@ -13,10 +13,13 @@ class FileLayouts {
 
   // Runs `next` when the MDS has confirmed the layout, or has sent a newer one.
   void confirmLayout(const InodePtr& inode, Answer<Done> next);
-  // Runs `next` with whether the file has been moved since it had `layout`. Its objects may be gone
-  // then, so what they have returned does not count.
-  void checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout, bool hasFailed,
-                  Answer<bool> next);
+  auto confirmLayout(const InodePtr& inode) {
+    return awaitCallback<Status>(
+        [this, inode](auto done) { confirmLayout(inode, std::move(done)); });
+  }
+  // True: the file has been moved since it had `layout`. Its objects may be gone then, so what they
+  // have returned does not count.
+  Task<Result<bool>> checkMoved(const InodePtr& inode, const Layout& layout, bool hasFailed);
   // The session was evicted, so files may have been moved without pausing this client. It also
   // calls WriteBack::lose(). Call it before DataClient::setSession.
   void doubtLayouts(uint16_t mdt);
@@ -29,6 +32,9 @@ class FileLayouts {
   // Gives the file objects of its own, by copying those that it shares with clones. A clone can
   // share them again at any time.
   void unshare(const InodePtr& inode, Answer<Done> answer);
+  auto unshare(const InodePtr& inode) {
+    return awaitCallback<Status>([this, inode](auto done) { unshare(inode, std::move(done)); });
+  }
   using Unsharer = std::function<void(InodeId, Answer<Done>)>;
   void setUnsharer(Unsharer unsharer) { unsharer_ = std::move(unsharer); }
 

@@ -21,89 +21,112 @@ std::string_view partOf(std::string_view data, FileRange range) {
   return data.substr(std::min<size_t>(range.offsetBytes, data.size()), range.lengthBytes);
 }
 
+struct SizeAndLayout {
+  uint64_t sizeBytes;
+  std::shared_ptr<const Layout> layout;
+};
+
+SizeAndLayout sizeAndLayoutOf(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return {inode.present().sizeBytes, inode.layout};
+}
+
+// Data that came with the lookup is returned once: the kernel has it afterwards.
+std::shared_ptr<const std::string> takeLookupData(Inode& inode, Coherence& coherence,
+                                                  FileRange range) {
+  const MutexLock lock(inode.mutex);
+  auto data = cacheableVersion(inode, coherence) ? inode.data : nullptr;
+  if (data && range.endBytes() >= data->size()) inode.data.reset();
+  return data;
+}
+
+// It also counts the reads in a row that needed no other thread: read-ahead cannot speed those up.
+auto readFromOsts(DataClient& data, const DataSource::Request& read,
+                  std::vector<ReadPiece> pieces) {
+  return awaitCallback<Status>([&data, &read, pieces = std::move(pieces)](auto done) mutable {
+    auto count = [&atHand = read.inode->hints.readsAtHand, caller = std::this_thread::get_id(),
+                  done = std::move(done)](Status status) {
+      atHand = std::this_thread::get_id() == caller ? atHand + 1 : 0;
+      done(status);
+    };
+    ReadBatch::read(data, std::move(pieces), std::move(count), TransferPtr(read.transfer));
+  });
+}
+
+Result<uint64_t> seekResult(uint64_t foundBytes, uint64_t sizeBytes, Sought sought) {
+  if (foundBytes == sizeBytes && sought == Sought::kData) return Errno(ENXIO);
+  return foundBytes;
+}
+
 }  // namespace
 
 void FileReads::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
                      Answer<size_t> answer, TransferPtr transfer) {
-  auto* owner = transfer.get();
-  auto read =
-      std::make_shared<Read>(Read{inode, offset, into, std::move(answer), std::move(transfer)});
-  auto start = [this, read](Pass pass) {
-    read->pass = std::move(pass);
-    attributes_.get(read->inode, [this, read](Result<Inodes::Taken> taken) {
-      if (!taken) return read->answer(taken.error());
-      readNow(read);
-    });
-  };
-  inode->access->shared(std::move(start), owner);
+  spawn(serveRead({std::move(inode), offset, into, std::move(answer), std::move(transfer)}));
 }
 
-// The transfer begins after all waits but that for the OSTs, which alone can be cancelled.
-void FileReads::readNow(const ReadPtr& read) {
-  uint64_t size;
-  bool hasLayout;
-  {
-    const MutexLock lock(read->inode->mutex);
-    size = read->inode->present().sizeBytes;
-    hasLayout = read->inode->layout != nullptr;
+// The access lasts through the answer, so that no truncation comes before the data is delivered.
+Task<> FileReads::serveRead(Request read) {
+  const Access access = co_await read.inode->access->shared(read.transfer.get());
+  if (!access) co_return read.answer(Errno(EINTR));
+  if (!attributes_.areValid(*read.inode)) {
+    const auto taken = co_await attributes_.get(read.inode);
+    if (!taken) co_return read.answer(taken.error());
   }
-  if (!hasLayout) return read->answer(Errno(EIO));
-  if (read->offset >= size) return read->answer(size_t{0});
-  read->into = read->into.first(std::min<uint64_t>(read->into.size(), size - read->offset));
-  io_.writeBack.flush(read->inode, [this, read] {
-    {
-      const MutexLock lock(read->inode->mutex);
-      read->layout = read->inode->layout;  // only now: the flush may have created objects
+  read.answer(co_await readNow(read));
+}
+
+// The transfer begins after all waits but that for the OSTs, which alone can be cancelled. The loop
+// repeats if the file was moved meanwhile.
+Task<Result<size_t>> FileReads::readNow(Request& read) {
+  const InodePtr& inode = read.inode;
+  const uint64_t offset = read.offsetBytes;
+  for (;;) {
+    auto [size, layout] = sizeAndLayoutOf(*inode);
+    if (!layout) co_return Errno(EIO);
+    if (offset >= size) co_return size_t{0};
+    read.into = read.into.first(std::min<uint64_t>(read.into.size(), size - offset));
+
+    co_await io_.writeBack.flush(inode);
+    layout = sizeAndLayoutOf(*inode).layout;  // the flush may have created objects
+    if (!layout) co_return Errno(EIO);
+    if (layout->released) co_return Errno(kFileIsReleased);
+
+    const size_t onMdt = striping::bytesOnMdt(*layout, {offset, read.into.size()});
+    if (onMdt != 0) {
+      if (const Status copied = co_await readOnMdt(read, onMdt); !copied) co_return copied.error();
+    } else if (!beginTransfer(read.transfer)) {
+      co_return Errno(EINTR);
     }
-    if (!read->layout) return read->answer(Errno(EIO));
-    if (read->layout->released) return read->answer(Errno(kFileIsReleased));
-    size_t onMdt = striping::bytesOnMdt(*read->layout, {read->offset, read->into.size()});
-    if (onMdt == 0) return readParts(read, 0, {});
-    readOnMdt(read->inode, {read->offset, onMdt}, [=, this](Result<std::string_view> there) {
-      if (!there) return read->answer(there.error());
-      readParts(read, onMdt, *there);
-    });
-  });
-}
 
-// Data that came with the lookup is returned once: the kernel has it afterwards.
-void FileReads::readOnMdt(const InodePtr& inode, FileRange range, Answer<std::string_view> answer) {
-  std::shared_ptr<const std::string> told;
-  {
-    Inode& state = *inode;
-    const MutexLock lock(state.mutex);
-    if (cacheableVersion(state, io_.coherence)) told = state.data;
-    if (told && range.endBytes() >= told->size()) state.data.reset();
+    auto pieces = planRead(inode, *layout, offset + onMdt, read.into.subspan(onMdt));
+    if (pieces.empty()) co_return read.into.size();
+    const bool mayBeAbsent = !std::ranges::all_of(pieces, &ReadPiece::mustExist);
+    const Status status = co_await readFromOsts(io_.data, read, std::move(pieces));
+    const auto result = status ? Result<size_t>(read.into.size()) : status.error();
+    if (status ? !mayBeAbsent : !mayMeanMoved(status.error())) co_return result;
+
+    const auto moved = co_await layouts_.checkMoved(inode, *layout, !status);
+    if (!moved) co_return result ? moved.error() : result.error();
+    if (!*moved) co_return result;
+    if (read.transfer) read.transfer->rewind();
   }
-  if (told) return answer(partOf(*told, range));
-  io_.mds.read(inode->id, [range, answer = std::move(answer)](Result<std::string> data) {
-    if (!data) return answer(data.error());
-    answer(partOf(*data, range));
-  });
 }
 
-void FileReads::readParts(const ReadPtr& read, size_t onMdt, std::string_view there) {
-  if (!beginTransfer(read->transfer)) return read->answer(Errno(EINTR));
-  auto end = std::ranges::copy(std::as_bytes(std::span(there)), read->into.begin()).out;
-  std::fill_n(end, onMdt - there.size(), std::byte{0});
-  auto pieces =
-      planRead(read->inode, *read->layout, read->offset + onMdt, read->into.subspan(onMdt));
-  if (pieces.empty()) return read->answer(read->into.size());
-  const bool mayBeAbsent = !std::ranges::all_of(pieces, &ReadPiece::mustExist);
-  auto done = [this, read, mayBeAbsent, caller = std::this_thread::get_id()](Status status) {
-    auto& atHand = read->inode->hints.readsAtHand;
-    atHand = std::this_thread::get_id() == caller ? atHand + 1 : 0;
-    const auto result = status ? Result<size_t>(read->into.size()) : status.error();
-    if (status ? !mayBeAbsent : !mayMeanMoved(status.error())) return read->answer(result);
-    layouts_.checkMoved(read->inode, read->layout, !status,
-                        [this, read, result](Result<bool> moved) {
-                          if (!moved) return read->answer(result ? moved.error() : result.error());
-                          if (!*moved) return read->answer(result);
-                          if (read->transfer) read->transfer->rewind();
-                          readNow(read);
-                        });
-  };
-  ReadBatch::read(io_.data, std::move(pieces), std::move(done), read->transfer);
+Task<Status> FileReads::readOnMdt(const Request& read, size_t bytes) {
+  const FileRange range{read.offsetBytes, bytes};
+  const auto cached = takeLookupData(*read.inode, io_.coherence, range);
+  Result<std::string> fetched = std::string();
+  if (!cached) {
+    fetched = co_await awaitCallback<Result<std::string>>(
+        [this, id = read.inode->id](auto done) { io_.mds.read(id, std::move(done)); });
+    if (!fetched) co_return fetched.error();
+  }
+  if (!beginTransfer(read.transfer)) co_return Errno(EINTR);
+  const auto there = partOf(cached ? *cached : *fetched, range);
+  const auto end = std::ranges::copy(std::as_bytes(std::span(there)), read.into.begin()).out;
+  std::fill_n(end, bytes - there.size(), std::byte{0});
+  co_return Done{};
 }
 
 std::vector<ReadPiece> FileReads::planRead(const InodePtr& inode, const Layout& layout,
@@ -155,57 +178,51 @@ void FileReads::withdraw(const InodePtr& inode, Transfer& transfer) {
   restores_.dropUnwanted(inode->id);
 }
 
-void FileReads::fill(InodePtr inode, Answer<bool> answer) {
-  if (io_.isAlone(inode)) return answer(false);
-  auto askedAt = io_.inodes.now();
-  io_.mds.getattrToFill(inode->id, [=, this, answer = std::move(answer)](Result<Node> node) {
-    if (!node) return answer(node.error());
-    io_.inodes.take(*inode, *node, askedAt);
-    answer(!node->mayFill && (node->lease == kNoInode || !io_.isAlone(inode)));
-  });
+Task<Result<bool>> FileReads::fill(const InodePtr& inode) {
+  const auto askedAt = io_.inodes.now();
+  const auto node = co_await awaitCallback<Result<Node>>(
+      [this, id = inode->id](auto done) { io_.mds.getattrToFill(id, std::move(done)); });
+  if (!node) co_return node.error();
+  io_.inodes.take(*inode, *node, askedAt);
+  co_return !node->mayFill && (node->lease == kNoInode || !io_.isAlone(inode));
 }
 
 void FileReads::seek(InodePtr inode, uint64_t offset, Sought sought, Answer<uint64_t> answer) {
-  inode->access->shared([=, this, answer = std::move(answer)](Pass pass) mutable {
-    attributes_.get(inode, [=, this, pass = std::move(pass),
-                            answer = std::move(answer)](Result<Inodes::Taken> taken) mutable {
-      if (!taken) return answer(taken.error());
-      io_.writeBack.flush(inode, [=, this] { seekNow(inode, offset, sought, pass, answer); });
-    });
-  });
+  spawn(serveSeek(std::move(inode), offset, sought, std::move(answer)));
 }
 
-void FileReads::seekNow(const InodePtr& inode, uint64_t offset, Sought sought, Pass pass,
-                        Answer<uint64_t> answer) {
-  uint64_t size;
-  std::shared_ptr<const Layout> layout;
-  {
-    const MutexLock lock(inode->mutex);
-    size = inode->present().sizeBytes;
-    layout = inode->layout;
+Task<> FileReads::serveSeek(InodePtr inode, uint64_t offset, Sought sought,
+                            Answer<uint64_t> answer) {
+  const Access access = co_await inode->access->shared();
+  if (const auto taken = co_await attributes_.get(inode); !taken) co_return answer(taken.error());
+  co_await io_.writeBack.flush(inode);
+  answer(co_await seekNow(inode, offset, sought));
+}
+
+Task<Result<uint64_t>> FileReads::seekNow(const InodePtr& inode, uint64_t offset, Sought sought) {
+  for (;;) {
+    const auto [size, layout] = sizeAndLayoutOf(*inode);
+    if (!layout) co_return Errno(EIO);
+    if (offset >= size) co_return Errno(ENXIO);
+    const bool alone = layout->isShared() || io_.isAlone(inode);
+    const auto search =
+        striping::searchIn(inode->id, *layout, {offset, size - offset}, sought, alone);
+    if (search.ranges.empty() || search.firstBytes == offset)
+      co_return seekResult(search.firstBytes, size, sought);
+
+    std::vector<SearchPiece> pieces;
+    pieces.reserve(search.ranges.size());
+    for (const auto& range : search.ranges)
+      pieces.push_back({range, striping::exists(*layout, range.object)});
+    const auto found = co_await awaitCallback<Result<std::vector<uint64_t>>>(
+        [&](auto done) { io_.data.seek(std::move(pieces), sought, std::move(done)); });
+    if (!found && !mayMeanMoved(found.error())) co_return found.error();
+
+    const auto moved = co_await layouts_.checkMoved(inode, *layout, !found);
+    if (moved && *moved) continue;
+    if (!found || !moved) co_return found ? moved.error() : found.error();
+    co_return seekResult(striping::firstFound(*layout, search, *found), size, sought);
   }
-  if (!layout) return answer(Errno(EIO));
-  if (offset >= size) return answer(Errno(ENXIO));
-  bool alone = layout->isShared() || io_.isAlone(inode);
-  auto search = striping::searchIn(inode->id, *layout, {offset, size - offset}, sought, alone);
-  auto finish = [=](uint64_t first) {
-    if (first == size && sought == Sought::kData) return answer(Errno(ENXIO));
-    answer(first);
-  };
-  if (search.ranges.empty() || search.firstBytes == offset) return finish(search.firstBytes);
-  std::vector<SearchPiece> pieces;
-  pieces.reserve(search.ranges.size());
-  for (auto& range : search.ranges)
-    pieces.push_back({range, striping::exists(*layout, range.object)});
-  auto done = [=, this, search = std::move(search)](Result<std::vector<uint64_t>> found) {
-    if (!found && !mayMeanMoved(found.error())) return answer(found.error());
-    layouts_.checkMoved(inode, layout, !found, [=, this](Result<bool> moved) {
-      if (moved && *moved) return seekNow(inode, offset, sought, pass, answer);
-      if (!found || !moved) return answer(found ? moved.error() : found.error());
-      finish(striping::firstFound(*layout, search, *found));
-    });
-  };
-  io_.data.seek(pieces, sought, done);
 }
 
 }  // namespace trainfs::client

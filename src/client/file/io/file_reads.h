@@ -27,36 +27,25 @@ class FileReads final : public DataSource {
   // Fills all of `into`, whose range has arrived, from the unnamed file of a restore.
   void readArrived(const InodePtr& inode, const ArrivedData& arrived, uint64_t offset,
                    std::span<std::byte> into, Answer<Done> answer, const TransferPtr& transfer);
-  // The caller has stopped waiting. If no request was sent yet, there may be no answer.
+  // The caller has stopped waiting. A read that is queued for access fails with EINTR at once.
   void withdraw(const InodePtr& inode, Transfer& transfer);
-  // Call it before the kernel fills its page cache from a file that other clients may write. True:
-  // the pages must be invalidated after the read.
-  void fill(InodePtr inode, Answer<bool> answer);
+  // Call it before the kernel fills its page cache, unless IoContext::isAlone(). True: the
+  // pages must be invalidated after the read.
+  Task<Result<bool>> fill(const InodePtr& inode);
   // SEEK_DATA and SEEK_HOLE of lseek(2). The end of the file is a hole. ENXIO: there is none.
   void seek(InodePtr inode, uint64_t offset, Sought sought, Answer<uint64_t> answer);
 
  private:
-  struct Read {
-    InodePtr inode;
-    uint64_t offset;
-    std::span<std::byte> into;
-    Answer<size_t> answer;
-    TransferPtr transfer;
-    Pass pass = {};
-    std::shared_ptr<const Layout> layout = {};
-  };
-  using ReadPtr = std::shared_ptr<Read>;
-
-  void readNow(const ReadPtr& read);
-  // If the result is shorter than the range, zeros follow.
-  void readOnMdt(const InodePtr& inode, FileRange range, Answer<std::string_view> answer);
-  // The first `onMdt` bytes are `there`, padded with zeros. The others are in objects.
-  void readParts(const ReadPtr& read, size_t onMdt, std::string_view there);
+  Task<> serveRead(Request read);
+  // The caller of these has access to the inode.
+  Task<Result<size_t>> readNow(Request& read);
+  // Begins the transfer, and fills the first `bytes` of its buffer.
+  Task<Status> readOnMdt(const Request& read, size_t bytes);
   // Returns the pieces to request from the OSTs, and fills the rest with zeros.
   std::vector<ReadPiece> planRead(const InodePtr& inode, const Layout& layout, uint64_t offset,
                                   std::span<std::byte> into);
-  void seekNow(const InodePtr& inode, uint64_t offset, Sought sought, Pass pass,
-               Answer<uint64_t> answer);
+  Task<> serveSeek(InodePtr inode, uint64_t offset, Sought sought, Answer<uint64_t> answer);
+  Task<Result<uint64_t>> seekNow(const InodePtr& inode, uint64_t offset, Sought sought);
 
   IoContext& io_;
   FileAttributes& attributes_;

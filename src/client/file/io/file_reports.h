@@ -15,6 +15,9 @@ class FileReports {
   void report(InodePtr inode, Answer<Done> answer) {
     reportInTurn(inode, {}, false, std::move(answer));
   }
+  auto report(const InodePtr& inode) {
+    return awaitCallback<Status>([this, inode](auto done) { report(inode, std::move(done)); });
+  }
   // Also if nothing was written: the reply has the quota grant.
   void reportAlways(const InodePtr& inode, Answer<Done> answer) {
     reportInTurn(inode, {}, true, std::move(answer));
@@ -45,6 +48,10 @@ class FileReports {
   bool takeRoom(Inode& inode, FileRange range);
   // Reports all files of the same owners, so that the last reply has the current grant.
   void reportForRoom(const InodePtr& inode, Answer<Done> answer);
+  auto reportForRoom(const InodePtr& inode) {
+    return awaitCallback<Status>(
+        [this, inode](auto done) { reportForRoom(inode, std::move(done)); });
+  }
   void noteRoom(Inode& inode, uint64_t room, uint64_t reported = 0) REQUIRES(inode.mutex) {
     rooms_.told(inode.taken, QuotaRooms::ownersOf(inode.attributes), reported, room);
   }
@@ -55,6 +62,9 @@ class FileReports {
 
   // Makes other clients invalidate their cached pages of the file.
   void tellPages(const InodePtr& inode, Answer<Done> answer);
+  auto tellPages(const InodePtr& inode) {
+    return awaitCallback<Status>([this, inode](auto done) { tellPages(inode, std::move(done)); });
+  }
   // The same after a write. `grownBytes`: where it ends if it may have extended the file, else 0.
   // The caller must not have access to the inode: the other clients may have to wait for that.
   void tellOthers(const InodePtr& inode, Result<size_t> written, uint64_t grownBytes,

@@ -18,43 +18,49 @@ Status takeLosses(Inode& inode, const Losses::Mark& mark) {
 }  // namespace
 
 void FileSync::sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer) {
-  auto synced = [=, this](Status status, Pass pass) {
-    reportSynced(inode, mark, status, [answer, pass](Status done) { answer(done); });
-  };
-  inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible, [=, this] {
-    io_.writeBack.flush(inode, [=, this] { syncObjects(inode, synced); });
-  });
+  spawn(serveSync(std::move(inode), std::move(mark), std::move(answer)));
 }
 
-void FileSync::syncObjects(const InodePtr& inode, std::function<void(Status, Pass)> next) {
-  inode->syncs->exclusive([=, this, next = std::move(next)](Pass pass) {
-    UnsyncedObjects objects;
-    std::shared_ptr<const Layout> layout;
-    {
-      const MutexLock lock(inode->mutex);
-      objects = inode->unsynced.take(inode->id, inode->layout.get());
-      layout = inode->layout;
-    }
-    std::vector<ObjectRef> refs;
-    refs.reserve(objects.size());
-    for (auto& [object, change] : objects) refs.push_back({object, change.chain});
-    auto note = [=, this](Result<Verifiers> verifiers) {
-      {
-        const MutexLock lock(inode->mutex);
-        noteSynced(*inode, objects, verifiers);
-      }
-      next(verifiers ? Status(Done{}) : Status(verifiers.error()), pass);
-    };
-    if (refs.empty()) return note(Verifiers{});
-    io_.data.sync(std::move(refs), [=, this](Result<Verifiers> verifiers) {
-      if (!layout || (verifiers && std::ranges::count(*verifiers, 0) == 0)) return note(verifiers);
-      // A mover syncs its copy before the old objects go.
-      layouts_.checkMoved(inode, layout, layout->isShared(), [=](Result<bool> moved) {
-        if (moved && *moved) return next(Done{}, pass);
-        note(verifiers);
-      });
+Task<> FileSync::serveSync(InodePtr inode, Losses::Mark mark, Answer<Done> answer) {
+  co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible);
+  co_await io_.writeBack.flush(inode);
+  const Access syncing = co_await inode->syncs->exclusive();
+  Status status = co_await syncObjects(inode);
+  if (status && Inodes::isUnreported(*inode)) {
+    status = co_await awaitCallback<Status>([this, inode](auto done) {
+      reports_.send(inode, true, {}, MdsClient::Urgency::kOrdinary, std::move(done));
     });
-  });
+  }
+  co_await awaitCallback(
+      [this, id = inode->id](auto done) { io_.mds.afterLocalChanges(id, std::move(done)); });
+  const Status whole = takeLosses(*inode, mark);
+  answer(status ? whole : status);
+}
+
+Task<Status> FileSync::syncObjects(const InodePtr& inode) {
+  UnsyncedObjects objects;
+  std::shared_ptr<const Layout> layout;
+  {
+    const MutexLock lock(inode->mutex);
+    objects = inode->unsynced.take(inode->id, inode->layout.get());
+    layout = inode->layout;
+  }
+  std::vector<ObjectRef> refs;
+  refs.reserve(objects.size());
+  for (auto& [object, change] : objects) refs.push_back({object, change.chain});
+  Result<Verifiers> verifiers = Verifiers{};
+  if (!refs.empty()) {
+    verifiers = co_await awaitCallback<Result<Verifiers>>(
+        [&](auto done) { io_.data.sync(std::move(refs), std::move(done)); });
+  }
+  if (layout && (!verifiers || std::ranges::count(*verifiers, 0) != 0)) {
+    // A mover syncs its copy before the old objects go.
+    const auto moved = co_await layouts_.checkMoved(inode, *layout, layout->isShared());
+    if (moved && *moved) co_return Done{};
+  }
+  const MutexLock lock(inode->mutex);
+  noteSynced(*inode, objects, verifiers);
+  co_return verifiers ? Status(Done{}) : Status(verifiers.error());
 }
 
 // `verifiers` are those of the sync of `objects`.
@@ -77,44 +83,23 @@ void FileSync::noteSynced(Inode& inode, const UnsyncedObjects& objects,
   }
 }
 
-// The end of a sync: reports the size to the MDS, and lost writes to the handle.
-void FileSync::reportSynced(const InodePtr& inode, Losses::Mark mark, Status synced,
-                            Answer<Done> answer) {
-  auto tell = [this, inode, mark = std::move(mark), answer = std::move(answer)](Status status) {
-    io_.mds.afterLocalChanges(inode->id, [=] {
-      auto whole = takeLosses(*inode, mark);
-      answer(status ? whole : status);
-    });
-  };
-  if (!synced || !Inodes::isUnreported(*inode)) return tell(synced);
-  reports_.send(inode, true, {}, MdsClient::Urgency::kOrdinary, tell);
+void FileSync::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {
+  spawn(serveFlush(std::move(inode), writing, std::move(mark), std::move(answer)));
 }
 
-void FileSync::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {
-  auto flushed = [=, this, answer = std::move(answer)] {
-    auto whole = takeLosses(*inode, mark);
-    MutexLock lock(inode->mutex);
-    const bool watched = inode->open.wasShared();
-    lock.unlock();
-    if (!whole || !writing || (io_.isAlone(inode) && !watched)) return answer(whole);
-    reports_.report(inode, answer);
-  };
-  inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible,
-                                [=, this] { io_.writeBack.flush(inode, flushed); });
+Task<> FileSync::serveFlush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {
+  co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible);
+  co_await io_.writeBack.flush(inode);
+  const Status whole = takeLosses(*inode, mark);
+  MutexLock lock(inode->mutex);
+  const bool watched = inode->open.wasShared();
+  lock.unlock();
+  if (!whole || !writing || (io_.isAlone(inode) && !watched)) co_return answer(whole);
+  reports_.report(inode, std::move(answer));
 }
 
 void FileSync::pauseWrites(const InodePtr& inode, bool sync, std::function<void(bool)> done) {
-  auto report = [this, inode, done](Status synced) {
-    if (!synced || !io_.inodes.isUnreported(*inode)) return done(synced.ok());
-    reports_.reportUrgently(inode, [done](Status reported) { done(reported.ok()); });
-  };
-  auto drained = [this, inode, sync, report] {
-    io_.writeBack.flush(inode, [this, inode, sync, report] {
-      if (!sync) return report(Done{});
-      // A later fsync could not tell that the old objects had lost a write before they were copied.
-      syncObjects(inode, [report](Status synced, const Pass&) { report(synced); });
-    });
-  };
+  auto drained = [this, inode, sync, done] { spawn(finishPause(inode, sync, done)); };
   LayoutGuard::Ticket former;
   {
     const MutexLock lock(inode->mutex);
@@ -122,6 +107,18 @@ void FileSync::pauseWrites(const InodePtr& inode, bool sync, std::function<void(
     if (inode->isWrittenHere()) former = inode->layoutGuard.pause(std::move(drained));
   }
   if (!former) done(false);
+}
+
+Task<> FileSync::finishPause(InodePtr inode, bool sync, std::function<void(bool)> done) {
+  co_await io_.writeBack.flush(inode);
+  Access syncing;
+  if (sync) {
+    // A later fsync could not tell that the old objects had lost a write before they were copied.
+    syncing = co_await inode->syncs->exclusive();
+    if (!co_await syncObjects(inode)) co_return done(false);
+  }
+  if (!Inodes::isUnreported(*inode)) co_return done(true);
+  reports_.reportUrgently(inode, [done](Status reported) { done(reported.ok()); });
 }
 
 }  // namespace trainfs::client

@@ -19,11 +19,13 @@ class FileSync {
   void pauseWrites(const InodePtr& inode, bool sync, std::function<void(bool)> done);
 
  private:
-  // `next` runs before any other sync or ordinary report, for as long as it keeps the pass.
-  void syncObjects(const InodePtr& inode, std::function<void(Status, Pass)> next);
+  Task<> serveSync(InodePtr inode, Losses::Mark mark, Answer<Done> answer);
+  Task<> serveFlush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer);
+  Task<> finishPause(InodePtr inode, bool sync, std::function<void(bool)> done);
+  // The caller has exclusive access to Inode::syncs.
+  Task<Status> syncObjects(const InodePtr& inode);
   void noteSynced(Inode& inode, const UnsyncedObjects& objects, const Result<Verifiers>& verifiers)
       REQUIRES(inode.mutex);
-  void reportSynced(const InodePtr& inode, Losses::Mark mark, Status synced, Answer<Done> answer);
 
   IoContext& io_;
   FileReports& reports_;

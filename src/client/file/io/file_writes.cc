@@ -42,58 +42,90 @@ std::vector<ChainId> chainsKeepingReserve(const std::vector<WritePiece>& pieces)
   return chains;
 }
 
+// Without the delegation the size can be too large: another client may have truncated the file.
+bool mayGrowFile(Inode& inode, uint64_t endBytes) {
+  const MutexLock lock(inode.mutex);
+  return !inode.isCached() || endBytes > inode.present().sizeBytes;
+}
+
+uint64_t appendOffsetOf(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.present().sizeBytes;
+}
+
 }  // namespace
+
+// What lasts through all attempts of one call.
+struct FileWrites::Write {
+  InodePtr inode;
+  uint64_t offset;
+  std::span<const std::byte> data;  // what is left to write
+  Writer writer;
+  TransferPtr transfer;
+  Misplaced turnLost = {};  // null: it is no append
+  size_t doneBytes = 0;
+  size_t privilegedBytes = 0;  // stored, but done only after finishAfterReport()
+  bool hasBegun = false;
+  bool askedForRoom = false;
+  bool usesReserve = false;  // it has asked for an extension of the layout already
+  bool isBuffered = false;
+
+  FileRange range() const { return {offset, data.size()}; }
+  bool hasLostTurn() const { return turnLost && *turnLost; }
+  bool isUnwanted() const { return mayHaveChanged(unwantedOf(transfer)); }
+  // False: it was withdrawn, and `data` is gone.
+  bool begin() {
+    hasBegun = hasBegun || beginTransfer(transfer);
+    return hasBegun;
+  }
+  void advance(size_t bytes) {
+    offset += bytes;
+    data = data.subspan(bytes);
+    doneBytes += bytes;
+  }
+  // After a part has been written, the caller sees a short write, and no error.
+  Result<size_t> resultOf(Status status) const {
+    if (status) return doneBytes;
+    if (doneBytes == 0) return status.error();
+    spdlog::info("inode {:#x}: a write has ended after its part on the MDT: {}", inode->id.value,
+                 std::generic_category().message(status.error().code()));
+    return doneBytes;
+  }
+};
+
+// What plan() has derived from one state of the inode.
+struct FileWrites::Attempt {
+  Misplaced evicted;
+  uint64_t settings = 0;  // Attributes::settings
+  size_t bytesOnMdt = 0;
+  uint8_t componentToInstantiate = 0;
+  std::vector<WritePiece> pieces;
+  FileRange range = {};                   // of the pieces
+  std::shared_ptr<WriteSession> session;  // null: the write is never buffered
+};
+
+enum class FileWrites::Step : uint8_t {
+  kNone,  // the write is empty
+  kSettleTruncation,
+  kConfirmLayout,
+  kRestore,
+  kWriteMdtPart,
+  kUnshare,
+  kInstantiate,
+  kRequestQuota,
+  kSend,
+};
 
 void FileWrites::write(InodePtr inode, uint64_t offset, std::span<const std::byte> data,
                        Writer writer, Answer<size_t> answer, TransferPtr transfer) {
-  bool grows;
-  {
-    const MutexLock lock(inode->mutex);
-    // Without the delegation the size can be too large: another client may have truncated the file.
-    grows = !inode->isCached() || offset + data.size() > inode->present().sizeBytes;
-  }
-  answer = [=, this, onStored = std::exchange(writer.onStored, nullptr),
-            answer = std::move(answer)](Result<size_t> written) {
-    if (onStored) onStored(written);
-    reports_.tellOthers(inode, written, written && grows ? offset + *written : 0, answer);
-  };
-  auto write = [=, this, answer = std::move(answer)](Pass pass) mutable {
-    writeNow(inode, offset, data, writer, {std::move(pass), {}}, std::move(answer), transfer);
-  };
-  inode->access->shared(std::move(write), transfer.get());
+  spawn(serveWrite({std::move(inode), offset, data, std::move(writer), std::move(transfer)},
+                   std::move(answer)));
 }
 
-// The append lock comes first, so that waiting for it does not block this client's other I/O.
 void FileWrites::append(InodePtr inode, std::span<const std::byte> data, Writer writer,
                         Answer<Appended> answer, TransferPtr transfer) {
-  answer = [=, this, onStored = std::exchange(writer.onStored, nullptr),
-            answer = std::move(answer)](Result<Appended> appended) {
-    const auto written = appended ? Result<size_t>(appended->bytes) : appended.error();
-    if (onStored) onStored(written);
-    reports_.tellOthers(inode, written, appended ? appended->offsetBytes + appended->bytes : 0,
-                        [=](Result<size_t> told) { answer(told ? appended : told.error()); });
-  };
-  appendTurns_.take(
-      inode->id, [=, this, answer = std::move(answer)](Result<AppendTurns::TurnPtr> turn) mutable {
-        if (!turn) return answer(turn.error());
-        auto append = [=, this, turn = *turn, answer = std::move(answer)](Pass pass) mutable {
-          attributes_.get(inode, [=, this, hold = Hold{std::move(pass), std::move(turn)},
-                                  answer = std::move(answer)](Result<Inodes::Taken> taken) mutable {
-            if (!taken) return answer(taken.error());
-            uint64_t end;
-            {
-              const MutexLock lock(inode->mutex);
-              end = inode->present().sizeBytes;
-            }
-            auto appended = [end, answer = std::move(answer)](Result<size_t> bytes) {
-              if (!bytes) return answer(bytes.error());
-              answer(Appended{end, *bytes});
-            };
-            writeNow(inode, end, data, writer, std::move(hold), std::move(appended), transfer);
-          });
-        };
-        inode->access->exclusive(std::move(append), transfer.get());
-      });
+  spawn(serveAppend({std::move(inode), 0, data, std::move(writer), std::move(transfer)},
+                    std::move(answer)));
 }
 
 void FileWrites::withdraw(const InodePtr& inode, Transfer& transfer) {
@@ -104,161 +136,216 @@ void FileWrites::withdraw(const InodePtr& inode, Transfer& transfer) {
   io_.data.withdraw();
 }
 
-void FileWrites::writeNow(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
-                          Writer writer, Hold hold, Answer<size_t> answer,
-                          const TransferPtr& transfer) {
-  std::shared_ptr<const Layout> layout;
-  uint64_t settings;
-  uint32_t flags;
-  bool cutUnknown, mayExtend;
-  auto whenEvicted = layouts_.evicted(inode->id.birthMdt());
-  LayoutGuard::Ticket ticket;
-  {
-    const MutexLock lock(inode->mutex);
-    ticket = inode->layoutGuard.admit();
-    mayExtend =
-        !hold.usesReserve && inode->layoutGuard.extendAfter <= std::chrono::steady_clock::now();
-    flags = inode->attributes.flags;
-    layout = inode->layout;
-    settings = inode->attributes.settings;
-    cutUnknown = inode->cutUnknown;
-  }
-  if (flags & FS_IMMUTABLE_FL) return answer(Errno(protectionError(flags)));
-  // Returns the continuation of a step that must come first. It takes `hold` and `answer`.
-  auto thenAgain = [&] {
-    return [=, this, answer = std::move(answer), hold = std::move(hold)](Status ready) mutable {
-      if (!ready) return answer(ready.error());
-      writeNow(inode, offset, data, writer, std::move(hold), std::move(answer), transfer);
-    };
+Task<> FileWrites::serveWrite(Write write, Answer<size_t> answer) {
+  const bool grows = mayGrowFile(*write.inode, write.range().endBytes());
+  const Access access = co_await write.inode->access->shared(write.transfer.get());
+  if (!access) co_return answer(Errno(EINTR));
+  Ticket ticket;
+  const Status status = co_await writeNow(write, ticket);
+  finish(write, status, grows, std::move(answer));
+}
+
+// The append lock comes first, so that waiting for it does not block this client's other I/O. It
+// also ends first, so that the next append queues for access instead of running nested in this one.
+Task<> FileWrites::serveAppend(Write write, Answer<Appended> answer) {
+  const auto fail = [&](Errno error) {
+    finish(write, error, false, [answer](Result<size_t> told) { answer(told.error()); });
   };
-  if (cutUnknown) return whenCutIsKnown(inode, thenAgain());
-  if (!ticket) return layouts_.confirmLayout(inode, thenAgain());
-  if (!layout) return answer(Errno(EIO));
-  if (layout->released) {
-    ticket = nullptr;  // a pause must not wait for the bucket
-    return data.empty() ? answer(size_t{0}) : restore(inode, transfer, thenAgain());
+  Access access;
+  const auto turn = co_await awaitCallback<Result<AppendTurns::TurnPtr>>(
+      [this, id = write.inode->id](auto done) { appendTurns_.take(id, std::move(done)); });
+  if (!turn) co_return fail(turn.error());
+  write.turnLost = (*turn)->lost();
+  access = co_await write.inode->access->exclusive(write.transfer.get());
+  if (!access) co_return answer(Errno(EINTR));
+  if (!attributes_.areValid(*write.inode)) {
+    const auto taken = co_await attributes_.get(write.inode);
+    if (!taken) co_return fail(taken.error());
   }
-  if (size_t onMdt = striping::bytesOnMdt(*layout, {offset, data.size()}); onMdt != 0)
-    return startOnMdt(inode, offset, data, onMdt, writer, std::move(hold), std::move(answer),
-                      transfer);
-  if (layout->isShared() && !data.empty()) {
-    ticket = nullptr;  // a clone's pause must not wait for the copy
-    return layouts_.unshare(inode, thenAgain());
-  }
-  auto plan = striping::split(inode->id, *layout, {offset, data.size()});
-  if (plan.firstUninstantiated) {
-    auto placed = [this, inode, again = thenAgain()](Result<Node> node) mutable {
-      if (!node) return again(node.error());
-      io_.inodes.takeLayout(*inode, *node);
-      again(Done{});
-    };
-    return io_.mds.instantiate(inode->id, *plan.firstUninstantiated, std::move(placed));
-  }
-  if (plan.extents.empty()) return answer(data.empty() ? Result<size_t>(size_t{0}) : Errno(EFBIG));
-  if (!writer.ignoresQuotas && !reports_.takeRoom(*inode, {offset, data.size()})) {
-    if (hold.askedForRoom) return answer(Errno(EDQUOT));
-    hold.askedForRoom = true;
-    return reports_.reportForRoom(inode, thenAgain());
-  }
-  if (!hold.begun && !beginTransfer(transfer)) return answer(Errno(EINTR));
-  auto& last = plan.extents.back();
-  SentWrite sent{.offset = offset,
-                 .end = last.fileOffsetBytes + last.lengthBytes,
-                 .settings = settings,
-                 .data = data,
-                 .writer = writer,
-                 .evicted = std::move(whenEvicted)};
-  sent.pieces.reserve(plan.extents.size());
-  for (auto& extent : plan.extents)
-    sent.pieces.push_back(
-        {extent, data.subspan(extent.fileOffsetBytes - offset, extent.lengthBytes)});
-  const auto extensible = mayExtend ? striping::extensibleComponent(*layout) : std::nullopt;
-  for (auto& piece : sent.pieces) piece.keepReserve = piece.extent.object.component == extensible;
-  if (writer.mayBeHeldBack) sent.session = io_.writeBack.session(inode->id.birthMdt());
-  hold.ticket = std::move(ticket);
-  holdOrSend(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
+  const uint64_t end = appendOffsetOf(*write.inode);
+  write.offset = end;
+  Ticket ticket;
+  const Status status = co_await writeNow(write, ticket);
+  finish(write, status, /*grows=*/true, [end, answer = std::move(answer)](Result<size_t> told) {
+    answer(told ? Result<Appended>({end, *told}) : told.error());
+  });
 }
 
-void FileWrites::restore(const InodePtr& inode, const TransferPtr& transfer, Answer<Done> next) {
-  const auto isUnwanted = [unwanted = unwantedOf(transfer)] { return mayHaveChanged(unwanted); };
-  restores_.wait(inode, isUnwanted, std::move(next));
-}
-
-void FileWrites::holdOrSend(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
-                            const TransferPtr& transfer) {
-  using enum WriteBack::Outcome;
-  const bool misplaced = (hold.turn && *hold.turn->lost()) || *sent.evicted;
-  const auto outcome = sent.session && !misplaced ? holdBack(inode, sent) : kRefused;
-  if (outcome == kHeld) {
-    answer(size_t{sent.end - sent.offset});  // the caller need not wait for checksums and sockets
-    return io_.writeBack.sendReady(inode);
-  }
-  auto next = [=, this, sent = std::move(sent), hold = std::move(hold),
-               answer = std::move(answer)]() mutable {
-    if (outcome == kRefused)
-      return writeThrough(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
-    if (mayHaveChanged(unwantedOf(transfer))) return answer(Errno(EINTR));
-    holdOrSend(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
-  };
-  if (outcome == kWait) return io_.writeBack.afterOldest(inode, makeWaiter(std::move(next)));
-  io_.writeBack.flush(inode, std::move(next));
-}
-
-void FileWrites::startOnMdt(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
-                            size_t onMdt, const Writer& writer, Hold&& hold,
-                            Answer<size_t>&& answer, const TransferPtr& transfer) {
-  if (!hold.begun && !beginTransfer(transfer)) return answer(Errno(EINTR));
-  hold.begun = true;
-  WriteOp op{.inode = inode->id,
-             .offsetBytes = offset,
-             .data = {reinterpret_cast<const char*>(data.data()), onMdt},
-             .killPrivileges = writer.killPrivileges,
-             .atEnd = hold.turn != nullptr};
-  if (mayHaveChanged(unwantedOf(transfer))) return answer(Errno(EINTR));
-  auto written = [=, this, answer = std::move(answer),
-                  hold = std::move(hold)](Status status) mutable {
-    if (status.errnoOrZero() == kFileIsReleased) {
-      hold.ticket = nullptr;
-      return restore(inode, transfer, [=, this, hold = std::move(hold)](Status restored) {
-        if (!restored) return answer(restored.error());
-        writeNow(inode, offset, data, writer, hold, answer, transfer);
-      });
+// Each wait before the data is sent can outdate the plan, so the loop then begins again.
+Task<Status> FileWrites::writeNow(Write& write, Ticket& ticket) {
+  const InodePtr& inode = write.inode;
+  for (;;) {
+    Attempt attempt;
+    const auto step = plan(write, attempt, ticket);
+    if (!step) co_return step.error();
+    if (*step == Step::kNone) co_return Done{};
+    if (*step != Step::kSend) {
+      const Status ready = co_await prepare(*step, write, attempt, std::exchange(ticket, nullptr));
+      if (!ready || (*step == Step::kWriteMdtPart && write.data.empty())) co_return ready;
+      continue;
     }
-    if (!status) return answer(status.error());
-    if (onMdt == data.size()) return answer(onMdt);
-    auto ended = [id = inode->id, onMdt, answer](Result<size_t> rest) {
-      // The caller sees a short write, and no error.
-      if (!rest)
-        spdlog::info("inode {:#x}: a write has ended after its part on the MDT: {}", id.value,
-                     std::generic_category().message(rest.error().code()));
-      answer(onMdt + (rest ? *rest : 0));
-    };
-    writeNow(inode, offset + onMdt, data.subspan(onMdt), writer, std::move(hold), std::move(ended),
-             transfer);
-  };
-  writeOnMdt(inode, std::move(op), writer, std::move(written));
+
+    auto outcome = holdBack(write, attempt);
+    while (outcome == WriteBack::Outcome::kWait) {
+      co_await untilReleased([&](const Waiter& next) { io_.writeBack.afterOldest(inode, next); });
+      if (write.isUnwanted()) co_return Errno(EINTR);
+      outcome = holdBack(write, attempt);
+    }
+    write.isBuffered = outcome == WriteBack::Outcome::kHeld;
+
+    if (!write.isBuffered) {
+      const auto verifiers = co_await writeThrough(write, attempt);
+      if (!verifiers) {
+        if (co_await prepareRetry(write, attempt, verifiers.error(), ticket)) continue;
+        noteMaybeModified(inode);
+        co_return verifiers.error();
+      }
+      if (wrote(write, attempt, *verifiers)) {
+        write.privilegedBytes = attempt.range.lengthBytes;
+        co_return Done{};
+      }
+    }
+    write.advance(attempt.range.lengthBytes);
+    co_return Done{};
+  }
 }
 
-void FileWrites::writeOnMdt(const InodePtr& inode, WriteOp op, Writer writer, Answer<Done> answer) {
+// This only starts what has to follow, because the guards must end before any wait for the MDS or
+// for other clients. The caller of a buffered write need not wait for checksums and sockets.
+void FileWrites::finish(Write& write, Status status, bool grows, Answer<size_t> answer) {
+  if (write.privilegedBytes != 0)
+    return spawn(finishAfterReport(std::move(write), grows, std::move(answer)));
+  const auto written = write.resultOf(status);
+  if (write.writer.onStored) write.writer.onStored(written);
+  reports_.tellOthers(write.inode, written, written && grows ? write.offset : 0, std::move(answer));
+  if (write.isBuffered) io_.writeBack.sendReady(write.inode);
+}
+
+// The report clears the set-user-ID and set-group-ID bits. Without it, the write does not count.
+Task<> FileWrites::finishAfterReport(Write write, bool grows, Answer<size_t> answer) {
+  write.transfer = nullptr;
+  const Status reported = co_await reports_.report(write.inode);
+  const size_t bytes = std::exchange(write.privilegedBytes, 0);
+  if (reported) {
+    co_await invalidateMode(write.inode->id);
+    write.advance(bytes);
+  }
+  finish(write, reported, grows, std::move(answer));
+}
+
+Result<FileWrites::Step> FileWrites::plan(Write& write, Attempt& attempt, Ticket& ticket) {
+  Inode& inode = *write.inode;
+  attempt.evicted = layouts_.evicted(inode.id.birthMdt());
+  MutexLock lock(inode.mutex);
+  ticket = inode.layoutGuard.admit();
+  const bool mayExtend =
+      !write.usesReserve && inode.layoutGuard.extendAfter <= std::chrono::steady_clock::now();
+  const uint32_t flags = inode.attributes.flags;
+  const auto layout = inode.layout;
+  attempt.settings = inode.attributes.settings;
+  const bool cutUnknown = inode.cutUnknown;
+  lock.unlock();
+
+  if (flags & FS_IMMUTABLE_FL) return Errno(protectionError(flags));
+  if (cutUnknown) return Step::kSettleTruncation;
+  if (!ticket) return Step::kConfirmLayout;
+  if (!layout) return Errno(EIO);
+  if (layout->released) return write.data.empty() ? Step::kNone : Step::kRestore;
+  attempt.bytesOnMdt = striping::bytesOnMdt(*layout, write.range());
+  if (attempt.bytesOnMdt != 0) return Step::kWriteMdtPart;
+  if (layout->isShared() && !write.data.empty()) return Step::kUnshare;
+  const auto split = striping::split(inode.id, *layout, write.range());
+  if (split.firstUninstantiated) {
+    attempt.componentToInstantiate = *split.firstUninstantiated;
+    return Step::kInstantiate;
+  }
+  if (split.extents.empty()) return write.data.empty() ? Result<Step>(Step::kNone) : Errno(EFBIG);
+  if (!write.writer.ignoresQuotas && !reports_.takeRoom(inode, write.range())) {
+    if (std::exchange(write.askedForRoom, true)) return Errno(EDQUOT);
+    return Step::kRequestQuota;
+  }
+  if (!write.begin()) return Errno(EINTR);
+
+  const auto& last = split.extents.back();
+  attempt.range = {write.offset, last.fileOffsetBytes + last.lengthBytes - write.offset};
+  const auto extensible = mayExtend ? striping::extensibleComponent(*layout) : std::nullopt;
+  attempt.pieces.reserve(split.extents.size());
+  for (const auto& extent : split.extents)
+    attempt.pieces.push_back(
+        {.extent = extent,
+         .data = write.data.subspan(extent.fileOffsetBytes - write.offset, extent.lengthBytes),
+         .keepReserve = extent.object.component == extensible});
+  if (write.writer.mayBeHeldBack) attempt.session = io_.writeBack.session(inode.id.birthMdt());
+  return Step::kSend;
+}
+
+Task<Status> FileWrites::prepare(Step step, Write& write, const Attempt& attempt, Ticket ticket) {
+  const InodePtr& inode = write.inode;
+  if (step == Step::kWriteMdtPart)
+    co_return co_await writeMdtPart(write, attempt.bytesOnMdt, std::move(ticket));
+  if (step == Step::kInstantiate) co_return co_await instantiate(inode, attempt, std::move(ticket));
+  ticket = nullptr;  // a pause must not wait for the MDS, the bucket or a copy
+  if (step == Step::kSettleTruncation) co_return co_await settleTruncation(inode);
+  if (step == Step::kConfirmLayout) co_return co_await layouts_.confirmLayout(inode);
+  if (step == Step::kRestore) co_return co_await restore(write);
+  if (step == Step::kUnshare) co_return co_await layouts_.unshare(inode);
+  co_return co_await reports_.reportForRoom(inode);
+}
+
+Task<Status> FileWrites::restore(const Write& write) {
+  co_return co_await awaitCallback<Status>(
+      [this, inode = write.inode, unwanted = unwantedOf(write.transfer)](auto done) {
+        restores_.wait(inode, [unwanted] { return mayHaveChanged(unwanted); }, std::move(done));
+      });
+}
+
+Task<Status> FileWrites::instantiate(const InodePtr& inode, const Attempt& attempt, Ticket ticket) {
+  const auto node = co_await awaitCallback<Result<Node>>([&](auto done) {
+    const Ticket untilQueued = std::move(ticket);
+    io_.mds.instantiate(inode->id, attempt.componentToInstantiate, std::move(done));
+  });
+  if (!node) co_return node.error();
+  io_.inodes.takeLayout(*inode, *node);
+  co_return Done{};
+}
+
+// If the file turns out to be released, this restores it, and the write has not advanced.
+Task<Status> FileWrites::writeMdtPart(Write& write, size_t bytes, Ticket ticket) {
+  if (!write.begin()) co_return Errno(EINTR);
+  WriteOp op{.inode = write.inode->id,
+             .offsetBytes = write.offset,
+             .data = {reinterpret_cast<const char*>(write.data.data()), bytes},
+             .killPrivileges = write.writer.killPrivileges,
+             .atEnd = write.turnLost != nullptr};
+  if (write.isUnwanted()) co_return Errno(EINTR);  // the data may have changed during the copy
+  const Status written = co_await writeOnMdt(write.inode, std::move(op), write.writer.ignoresQuotas,
+                                             std::move(ticket));
+  if (written.errnoOrZero() == kFileIsReleased) co_return co_await restore(write);
+  if (written) write.advance(bytes);
+  co_return written;
+}
+
+Task<Status> FileWrites::writeOnMdt(const InodePtr& inode, WriteOp op, bool ignoresQuotas,
+                                    Ticket ticket) {
   bool privileged;
   {
     const MutexLock lock(inode->mutex);
     inode->allocation.noteSeek(op.offsetBytes, inode->present().sizeBytes);
     privileged = op.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
   }
-  auto written = [=, this, askedAt = io_.inodes.now(),
-                  answer = std::move(answer)](Result<Outcome> outcome) {
-    if (!outcome) return answer(outcome.error());
-    if (outcome->node) io_.inodes.takeChange(*inode, *outcome->node, askedAt);
-    if (!privileged) return answer(Done{});
-    forgetMode_(inode->id, [answer] { answer(Done{}); });
-  };
-  Identity who{.uid = writer.ignoresQuotas ? 0 : kNotRoot};
-  io_.mds.execute(std::move(who), std::move(op), std::move(written));
+  const auto askedAt = io_.inodes.now();
+  const auto outcome = co_await awaitInsideCallback<Result<Outcome>>([&](auto done) {
+    const Ticket untilQueued = std::move(ticket);
+    io_.mds.execute({.uid = ignoresQuotas ? 0 : kNotRoot}, std::move(op), std::move(done));
+  });
+  if (!outcome) co_return outcome.error();
+  if (outcome->node) io_.inodes.takeChange(*inode, *outcome->node, askedAt);
+  if (privileged) co_await invalidateMode(inode->id);
+  co_return Done{};
 }
 
 // The MDT stores a hole as zeros.
-void FileWrites::zeroOnMdt(const InodePtr& inode, FileRange range, Answer<Done> answer) {
+Task<Status> FileWrites::zeroOnMdt(const InodePtr& inode, FileRange range) {
   uint64_t bytes = 0;
   {
     const MutexLock lock(inode->mutex);
@@ -266,105 +353,89 @@ void FileWrites::zeroOnMdt(const InodePtr& inode, FileRange range, Answer<Done> 
     range.lengthBytes = std::min(range.lengthBytes, size - std::min(size, range.offsetBytes));
     if (inode->layout) bytes = striping::bytesOnMdt(*inode->layout, range);
   }
-  if (bytes == 0) return answer(Done{});
+  if (bytes == 0) co_return Done{};
   WriteOp zeros{
       .inode = inode->id, .offsetBytes = range.offsetBytes, .data = std::string(bytes, '\0')};
-  writeOnMdt(inode, std::move(zeros), {.ignoresQuotas = true}, std::move(answer));
+  co_return co_await writeOnMdt(inode, std::move(zeros), /*ignoresQuotas=*/true, nullptr);
 }
 
-void FileWrites::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold,
-                              Answer<size_t> answer, const TransferPtr& transfer) {
-  auto pieces = sent.pieces;
-  auto misplaced = hold.turn && *hold.turn->lost() ? hold.turn->lost() : sent.evicted;
+Task<Result<Verifiers>> FileWrites::writeThrough(const Write& write, const Attempt& attempt) {
+  Inode& inode = *write.inode;
+  co_await io_.writeBack.flush(write.inode);
+  auto pieces = attempt.pieces;
+  auto misplaced = write.hasLostTurn() ? write.turnLost : attempt.evicted;
   std::shared_ptr<WriteSession::Renewal> renewal;
-  if (sent.session && sent.writer.holding == WriteBack::Mode::kBehind) {
-    io_.writeBack.prepare(inode->id.birthMdt());
-    renewal = sent.session->beginRenewal(pieces);
+  if (attempt.session && write.writer.holding == WriteBack::Mode::kBehind) {
+    io_.writeBack.prepare(inode.id.birthMdt());
+    renewal = attempt.session->beginRenewal(pieces);
   }
-  auto done = [=, this, sent = std::move(sent), answer = std::move(answer),
-               hold = std::move(hold)](Result<Verifiers> verifiers) {
-    if (renewal) sent.session->endRenewal(*renewal);
-    if (!verifiers) {
-      MutexLock lock(inode->mutex);
-      inode->unsynced.noteFailure(sent.end > inode->present().sizeBytes);
-      lock.unlock();
-      if (retryWrite(inode, sent, verifiers.error(), hold, answer, transfer)) return;
-      noteMaybeModified(inode);
-      return answer(verifiers.error());
-    }
-    bool privileged = wrote(inode, sent, *verifiers);
-    if (!privileged) return answer(size_t{sent.end - sent.offset});
-    reports_.report(inode, [this, inode, answer, bytes = sent.end - sent.offset](Status reported) {
-      if (!reported) return answer(reported.error());
-      // A write makes the kernel ask for new times and size, but not for a new mode.
-      forgetMode_(inode->id, [answer, bytes] { answer(size_t{bytes}); });
-    });
-  };
-  io_.data.write(std::move(pieces), std::move(done), unwantedOf(transfer), std::move(misplaced));
+  auto verifiers = co_await awaitCallback<Result<Verifiers>>([&](auto done) {
+    io_.data.write(std::move(pieces), std::move(done), unwantedOf(write.transfer),
+                   std::move(misplaced));
+  });
+  if (renewal) attempt.session->endRenewal(*renewal);
+  if (!verifiers) {
+    const MutexLock lock(inode.mutex);
+    inode.unsynced.noteFailure(attempt.range.endBytes() > inode.present().sizeBytes);
+  }
+  co_return verifiers;
 }
 
-bool FileWrites::retryWrite(const InodePtr& inode, const SentWrite& sent, Errno error, Hold hold,
-                            const Answer<size_t>& answer, const TransferPtr& transfer) {
-  const auto full = chainsKeepingReserve(sent.pieces);
+Task<bool> FileWrites::prepareRetry(Write& write, const Attempt& attempt, Errno error,
+                                    Ticket& ticket) {
+  Inode& inode = *write.inode;
+  const auto full = chainsKeepingReserve(attempt.pieces);
   const bool isFull = error == Errno(ENOSPC) && !full.empty();
   // An append may have lost its place in the file together with the session.
-  const bool wasEvicted = error == Errno(EIO) && *sent.evicted && !io_.data.isRemoved(inode->id) &&
-                          !(hold.turn && *hold.turn->lost());
-  if (!isFull && !wasEvicted) return false;
-  hold.ticket = nullptr;  // the caller's copy goes when it returns
-  hold.begun = true;
-  hold.usesReserve = hold.usesReserve || isFull;
-  Writer writer = sent.writer;
-  writer.ignoresQuotas = true;  // it has been charged
-  writer.mayBeHeldBack = false;
-  auto again = [=, this, offset = sent.offset, data = sent.data] {
-    writeNow(inode, offset, data, writer, hold, answer, transfer);
-  };
-  if (wasEvicted) {
-    again();
-    return true;
-  }
-  const auto piece = std::ranges::find(sent.pieces, true, &WritePiece::keepReserve);
-  extendLayout(io_.mds, piece->extent.object, sent.end, full, [=, this](Status extended) {
-    // The layouts that are reserved for new files may name the full OSTs.
-    if (auto* dirops = io_.mds.asyncDirops(); dirops != nullptr && extended) dirops->suspend({});
-    {
-      const MutexLock lock(inode->mutex);
-      if (extended)
-        inode->layoutGuard.doubt();
-      else
-        inode->layoutGuard.extendAfter = std::chrono::steady_clock::now() + kExtendRetryDelay;
-    }
-    again();
+  const bool wasEvicted = error == Errno(EIO) && *attempt.evicted &&
+                          !io_.data.isRemoved(inode.id) && !write.hasLostTurn();
+  if (!isFull && !wasEvicted) co_return false;
+  ticket = nullptr;
+  write.writer.ignoresQuotas = true;  // it has been charged
+  write.writer.mayBeHeldBack = false;
+  if (wasEvicted) co_return true;
+
+  write.usesReserve = true;
+  const auto piece = std::ranges::find(attempt.pieces, true, &WritePiece::keepReserve);
+  const Status extended = co_await awaitCallback<Status>([&](auto done) {
+    extendLayout(io_.mds, piece->extent.object, attempt.range.endBytes(), full, std::move(done));
   });
-  return true;
+  // The layouts that are reserved for new files may name the full OSTs.
+  if (auto* dirops = io_.mds.asyncDirops(); dirops != nullptr && extended) dirops->suspend({});
+  const MutexLock lock(inode.mutex);
+  if (extended)
+    inode.layoutGuard.doubt();
+  else
+    inode.layoutGuard.extendAfter = std::chrono::steady_clock::now() + kExtendRetryDelay;
+  co_return true;
 }
 
 // A truncation that was cancelled or whose session has ended may still happen, and would remove
 // later writes. So wait until it has reached the MDS or never will. The MDS then replies to a
 // getattr when it is over. The caller has access to the inode, so no other truncation begins.
-void FileWrites::whenCutIsKnown(const InodePtr& inode, Answer<Done> next) {
-  io_.mds.settled(inode->id, [=, this, next = std::move(next)](Status settled) {
-    if (!settled) return next(settled);
-    io_.mds.getattr(inode->id, [inode, next](Result<Node> node) {
-      if (!node) return next(node.error());
-      {
-        const MutexLock lock(inode->mutex);
-        inode->cutUnknown = false;
-      }
-      next(Done{});
-    });
-  });
+Task<Status> FileWrites::settleTruncation(const InodePtr& inode) {
+  const InodeId id = inode->id;
+  const Status settled = co_await awaitCallback<Status>(
+      [this, id](auto done) { io_.mds.settled(id, std::move(done)); });
+  if (!settled) co_return settled;
+  const auto node = co_await awaitCallback<Result<Node>>(
+      [this, id](auto done) { io_.mds.getattr(id, std::move(done)); });
+  if (!node) co_return node.error();
+  const MutexLock lock(inode->mutex);
+  inode->cutUnknown = false;
+  co_return Done{};
 }
 
 // Without a space grant, the first write to an object is not buffered, to notice a full OST.
 // It all happens under one lock, so that a recall finds the file unreported.
-WriteBack::Outcome FileWrites::holdBack(const InodePtr& inode, const SentWrite& write) {
+WriteBack::Outcome FileWrites::holdBack(const Write& write, const Attempt& attempt) {
   using enum WriteBack::Outcome;
+  if (!attempt.session || write.hasLostTurn() || *attempt.evicted) return kRefused;
+  const InodePtr& inode = write.inode;
   const WriteBack::Mode mode = write.writer.holding;
   if (mode == WriteBack::Mode::kGather &&
-      (write.end - write.offset > WriteBack::kWriteBytesMax ||
-       write.offset / kReserveProbeBytes != write.end / kReserveProbeBytes))
+      (attempt.range.lengthBytes > WriteBack::kWriteBytesMax ||
+       write.offset / kReserveProbeBytes != attempt.range.endBytes() / kReserveProbeBytes))
     return kRefused;
   bool first;
   {
@@ -378,34 +449,36 @@ WriteBack::Outcome FileWrites::holdBack(const InodePtr& inode, const SentWrite& 
     bool alone = inode->isLent() && inode->open.since(OpenState::Event::kWrite) == 0 &&
                  io_.coherence.mayCache();
     bool plain = !(inode->attributes.mode & (S_ISUID | S_ISGID)) && !inode->losses.untold();
-    if (!alone || !plain || !std::ranges::all_of(write.pieces, mayWait)) return kRefused;
-    const auto outcome = io_.writeBack.hold(inode, write.pieces, mode, write.session);
+    if (!alone || !plain || !std::ranges::all_of(attempt.pieces, mayWait)) return kRefused;
+    const auto outcome = io_.writeBack.hold(inode, attempt.pieces, mode, attempt.session);
     if (outcome != kHeld) return outcome;
-    first = noteWrite(*inode, write);
+    first = noteWrite(*inode, attempt);
   }
   if (first) io_.inodes.noteUnreported(inode);
   return kHeld;
 }
 
-bool FileWrites::noteWrite(Inode& inode, const SentWrite& write) {
+bool FileWrites::noteWrite(Inode& inode, const Attempt& attempt) {
   bool first = !inode.unreported.any();
-  inode.allocation.noteWrite({write.offset, write.end - write.offset}, inode.present().sizeBytes);
-  inode.unreported.add(write.settings, write.end, modificationTime(inode.attributes));
+  inode.allocation.noteWrite(attempt.range, inode.present().sizeBytes);
+  inode.unreported.add(attempt.settings, attempt.range.endBytes(),
+                       modificationTime(inode.attributes));
   inode.recordUnreported();
   return first;
 }
 
-bool FileWrites::wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers& verifiers) {
+bool FileWrites::wrote(const Write& write, const Attempt& attempt, const Verifiers& verifiers) {
+  const InodePtr& inode = write.inode;
   bool first, privileged;
   {
     const MutexLock lock(inode->mutex);
     auto& unreported = inode->unreported;
-    first = noteWrite(*inode, sent);
-    privileged = sent.writer.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
+    first = noteWrite(*inode, attempt);
+    privileged = write.writer.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
     unreported.killPrivileges |= privileged;
-    for (size_t i = 0; i < sent.pieces.size(); ++i) {
-      auto& object = sent.pieces[i].extent.object;
-      inode->noteUnsynced({object, sent.pieces[i].extent.chain}, verifiers[i]);
+    for (size_t i = 0; i < attempt.pieces.size(); ++i) {
+      auto& object = attempt.pieces[i].extent.object;
+      inode->noteUnsynced({object, attempt.pieces[i].extent.chain}, verifiers[i]);
       inode->noteExisting(object);
     }
   }

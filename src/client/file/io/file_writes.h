@@ -32,7 +32,8 @@ class FileWrites {
     bool ignoresQuotas = false;   // CAP_SYS_RESOURCE; else a write can fail with EDQUOT
     bool mayBeHeldBack = false;   // while no other client uses the file, see WriteBack
     WriteBack::Mode holding = WriteBack::Mode::kGather;
-    // Runs once before the answer, which may also wait for other clients.
+    // Runs once before the answer, which may also wait for other clients. It does not run for a
+    // write that is withdrawn while it is queued for access.
     Answer<size_t> onStored = {};
   };
   // `data` belongs to `transfer`, or stays valid until the answer. Both functions keep their access
@@ -50,51 +51,46 @@ class FileWrites {
   void withdraw(const InodePtr& inode, Transfer& transfer);
 
   // The steps that a punch shares with a write. The caller has access to the inode.
-  void whenCutIsKnown(const InodePtr& inode, Answer<Done> next);
-  void zeroOnMdt(const InodePtr& inode, FileRange range, Answer<Done> answer);
+  Task<Status> settleTruncation(const InodePtr& inode);
+  Task<Status> zeroOnMdt(const InodePtr& inode, FileRange range);
   void noteModified(const InodePtr& inode);  // no data was written
   void noteMaybeModified(const InodePtr& inode);
 
  private:
-  // Keeps conflicting operations away from a write until it is destroyed.
-  struct Hold {
-    Pass pass;
-    AppendTurns::TurnPtr turn;  // null: it is no append
-    bool askedForRoom = false;
-    bool begun = false;        // Transfer::begin()
-    bool usesReserve = false;  // it has asked for an extension of the layout already
-    LayoutGuard::Ticket ticket = {};
-  };
-  struct SentWrite {
-    std::vector<WritePiece> pieces;
-    uint64_t offset, end;
-    uint64_t settings;  // Attributes::settings as it was known then
-    std::span<const std::byte> data;
-    Writer writer;
-    Misplaced evicted;
-    std::shared_ptr<WriteSession> session = {};  // null: the write is never buffered
-  };
+  struct Write;
+  struct Attempt;
+  enum class Step : uint8_t;
+  using Ticket = LayoutGuard::Ticket;
 
-  void writeNow(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
-                Writer writer, Hold hold, Answer<size_t> answer, const TransferPtr& transfer);
-  void restore(const InodePtr& inode, const TransferPtr& transfer, Answer<Done> next);
-  // As writeNow(), for a write whose first `onMdt` bytes belong on the MDT.
-  void startOnMdt(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
-                  size_t onMdt, const Writer& writer, Hold&& hold, Answer<size_t>&& answer,
-                  const TransferPtr& transfer);
-  void writeOnMdt(const InodePtr& inode, WriteOp op, Writer writer, Answer<Done> answer);
-  void holdOrSend(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
-                  const TransferPtr& transfer);
-  WriteBack::Outcome holdBack(const InodePtr& inode, const SentWrite& write);
-  void writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
-                    const TransferPtr& transfer);
-  // Repeats a failed write if another layout may help. False: the failure stands.
-  bool retryWrite(const InodePtr& inode, const SentWrite& sent, Errno error, Hold hold,
-                  const Answer<size_t>& answer, const TransferPtr& transfer);
+  Task<> serveWrite(Write write, Answer<size_t> answer);
+  Task<> serveAppend(Write write, Answer<Appended> answer);
+  // The caller has access to the inode, and keeps `ticket` until it has called finish().
+  Task<Status> writeNow(Write& write, Ticket& ticket);
+  void finish(Write& write, Status status, bool grows, Answer<size_t> answer);
+  Task<> finishAfterReport(Write write, bool grows, Answer<size_t> answer);
+
+  // Sets `ticket`, which must be null, and decides what the write needs next.
+  Result<Step> plan(Write& write, Attempt& attempt, Ticket& ticket);
+  // Runs a step that comes before kSend.
+  Task<Status> prepare(Step step, Write& write, const Attempt& attempt, Ticket ticket);
+  Task<Status> restore(const Write& write);
+  // These three release the ticket as soon as their request is queued.
+  Task<Status> instantiate(const InodePtr& inode, const Attempt& attempt, Ticket ticket);
+  Task<Status> writeMdtPart(Write& write, size_t bytes, Ticket ticket);
+  Task<Status> writeOnMdt(const InodePtr& inode, WriteOp op, bool ignoresQuotas, Ticket ticket);
+
+  WriteBack::Outcome holdBack(const Write& write, const Attempt& attempt);
+  Task<Result<Verifiers>> writeThrough(const Write& write, const Attempt& attempt);
+  // After a failed attempt. True: another layout may help. False: the failure stands.
+  Task<bool> prepareRetry(Write& write, const Attempt& attempt, Errno error, Ticket& ticket);
   // True: nothing else is unreported.
-  static bool noteWrite(Inode& inode, const SentWrite& write) REQUIRES(inode.mutex);
+  static bool noteWrite(Inode& inode, const Attempt& attempt) REQUIRES(inode.mutex);
   // True: set-user-ID bits have to go first.
-  bool wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers& verifiers);
+  bool wrote(const Write& write, const Attempt& attempt, const Verifiers& verifiers);
+  // A write makes the kernel ask for new times and size, but not for a new mode.
+  auto invalidateMode(InodeId id) {
+    return awaitCallback([this, id](auto done) { forgetMode_(id, std::move(done)); });
+  }
 
   IoContext& io_;
   FileReports& reports_;

@@ -31,4 +31,9 @@ void exclusively(const InodePtr& inode, OrderedAccess::Operation operation) {
                                 });
 }
 
+Task<Access> exclusively(InodePtr inode) {
+  co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kStored);
+  co_return co_await inode->access->exclusive();
+}
+
 }  // namespace trainfs::client

@@ -2,6 +2,7 @@
 // Thread-safe.
 #pragma once
 
+#include "base/task.h"
 #include "client/base/alarms.h"
 #include "client/base/outstanding.h"
 #include "client/cache/coherence.h"
@@ -37,5 +38,6 @@ std::vector<ObjectRef> objectRefsOf(const Inode& inode, bool onlyExisting) REQUI
 
 // Runs `operation` alone on the inode, after the write-backs of mapped pages that have begun.
 void exclusively(const InodePtr& inode, OrderedAccess::Operation operation);
+Task<Access> exclusively(InodePtr inode);
 
 }  // namespace trainfs::client

@@ -33,7 +33,7 @@ class MdsCallback final : public rpc::ClientCallback::Server {
   }
   kj::Promise<void> written(WrittenContext context) override {
     InodeId inode{context.getParams().getInode()};
-    encodeReport(to_.events.written(inode), context.getResults().initReport());
+    wire::encodeReport(to_.events.written(inode), context.getResults().initReport());
     if (!to_.options.writesBack && !to_.events.hasBufferedWrites()) return kj::READY_NOW;
     if (to_.events.isWriteBackStuck(inode))
       return KJ_EXCEPTION(OVERLOADED, "buffered writes are waiting for an OST that is down");

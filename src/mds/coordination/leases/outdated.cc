@@ -29,42 +29,17 @@ class Finder {
     outdated_.names.push_back({directory, {}, whole});
     inode(directory, true);
   }
-  Outdated take() { return std::move(outdated_); }
-
-  void operator()(const CreateOp& op) {
-    if (!op.unnamed) entry(op.parent, op.name);
-  }
-  void operator()(const LinkOp& op) {
-    entry(op.parent, op.name);
-    inode(op.inode);
-  }
-  void operator()(const UnlinkOp& op) { remove(op.parent, op.name); }
-  void operator()(const RmdirOp& op) { remove(op.parent, op.name); }
-  void operator()(const RenameOp& op) {
-    entry(op.parent, op.name);
-    entry(op.newParent, op.newName);
-    behind(op.parent, op.name, false);
-    behind(op.newParent, op.newName, !op.exchange);
-  }
   // To who owns a file the kernel listens only when it looks the name up: by what it heard then it
   // lets callers change modes, or remove names from a sticky directory. Where the names are another
   // MDT's, who has it forgets all that he keeps by this inode, and with that the name.
-  void operator()(const SetAttrOp& op) {
-    inode(op.inode, (op.mask & (kSetSize | kGrowSize)) != 0);
-    if (op.mask & (kSetUid | kSetGid))
-      for (auto directory : outdated_.inodes.back().directories)
-        outdated_.names.push_back({directory, {}, directory == op.inode});
+  void ownerOfLast() {
+    const auto& changed = outdated_.inodes.back();
+    for (auto directory : changed.directories)
+      outdated_.names.push_back({directory, {}, directory == changed.inode});
   }
-  void operator()(const SetXattrOp& op) { inode(op.inode, op.name == kLayoutXattr); }
-  void operator()(const RemoveXattrOp& op) { inode(op.inode, op.name == kLayoutXattr); }
-  void operator()(const auto&) {}  // of writers, whose files nobody else keeps, or the MDS's own
+  Outdated take() { return std::move(outdated_); }
 
  private:
-  void remove(InodeId directory, const std::string& name) {
-    entry(directory, name);
-    behind(directory, name, true);
-  }
-
   const View& view_;
   Outdated outdated_;
 };
@@ -72,8 +47,18 @@ class Finder {
 }  // namespace
 
 Outdated outdatedBy(const View& view, const Operation& op) {
+  using enum Footprint::Effect;
+  const Footprint footprint = footprintOf(op);
+  if (footprint.hasAny(kByService)) return {};
   Finder finder(view);
-  std::visit(finder, op);
+  for (auto& entry : footprint.changedEntries()) finder.entry(entry.directory, entry.name());
+  for (auto& entry : footprint.changedEntries())
+    if (entry.losesInode())
+      finder.behind(entry.directory, entry.name(), entry.before == TouchedEntry::Old::kUnlinked);
+  if (footprint.hasAny(kAttributes | kLinkCount)) {
+    finder.inode(footprint.inode(), footprint.hasAny(kSize | kLayout | kLayoutRemoval));
+    if (footprint.hasAny(kOwner)) finder.ownerOfLast();
+  }
   return finder.take();
 }
 
@@ -93,19 +78,12 @@ Outdated outdatedByWriting(const View& view, InodeId file) {
 }
 
 InodeId inodeChangedBy(const Operation& op) {
-  if (auto* set = std::get_if<SetAttrOp>(&op)) return set->inode;
-  if (auto* set = std::get_if<SetXattrOp>(&op)) return set->inode;
-  if (auto* remove = std::get_if<RemoveXattrOp>(&op)) return remove->inode;
-  if (auto* set = std::get_if<SetLayoutOp>(&op)) return set->inode;
-  return kNoInode;
+  return footprintOf(op).inodeIf(Footprint::kAttributes);
 }
 
 InodeId fileHeldBy(const Operation& op) {
-  if (auto* set = std::get_if<SetAttrOp>(&op))
-    return set->mask & (kSetSizeOrMtime | kGrowSize | kSetFlags) ? set->inode : kNoInode;
-  if (auto* xattr = std::get_if<SetXattrOp>(&op))
-    return xattr->name == kLayoutXattr ? xattr->inode : kNoInode;
-  return kNoInode;
+  using enum Footprint::Effect;
+  return footprintOf(op).inodeIf(kSize | kMtime | kFlags | kLayout);
 }
 
 }  // namespace trainfs::mds

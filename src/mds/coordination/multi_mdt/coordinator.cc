@@ -26,11 +26,7 @@ std::set<InodeId> directoriesIn(const Operation& op, const View& view) {
   auto add = [&](InodeId inode) {
     if (inode != kNoInode && view.get(inodeKey(inode))) directories.insert(inode);
   };
-  if (auto* create = std::get_if<CreateOp>(&op)) add(create->parent);
-  if (auto* link = std::get_if<LinkOp>(&op)) add(link->parent);
-  if (auto* unlink = std::get_if<UnlinkOp>(&op)) add(unlink->parent);
-  if (auto* rmdir = std::get_if<RmdirOp>(&op)) add(rmdir->parent);
-  if (auto* rename = std::get_if<RenameOp>(&op)) add(rename->parent), add(rename->newParent);
+  for (auto directory : footprintOf(op).directories()) add(directory);
   if (auto* mend = std::get_if<MendOp>(&op)) add(inodeIn(mend->key));
   add(inodeChangedBy(op));
   return directories;
@@ -61,27 +57,23 @@ bool Coordinator::concerns(const Operation& op, uint16_t mdt) const {
     auto changed = findInode(*view, inode);
     return changed && !changed->stripes.empty();
   }
-  auto leadsElsewhere = [&](InodeId directory, const std::string& name) {
-    auto node = lookup(*view, directory, name);
-    return node && node->elsewhere;
-  };
-  if (auto* link = std::get_if<LinkOp>(&op)) return link->inode.birthMdt() != mdt_;
-  if (auto* unlink = std::get_if<UnlinkOp>(&op))
-    return leadsElsewhere(unlink->parent, unlink->name);
-  if (auto* rmdir = std::get_if<RmdirOp>(&op)) return leadsElsewhere(rmdir->parent, rmdir->name);
-  auto* rename = std::get_if<RenameOp>(&op);
-  if (rename == nullptr) return false;
-  auto moved = lookup(*view, rename->parent, rename->name);
-  auto replaced = lookup(*view, rename->newParent, rename->newName);
+  const Footprint footprint = footprintOf(op);
+  if (footprint.hasAny(Footprint::kLinkCount)) return footprint.inode().birthMdt() != mdt_;
+  const auto entries = footprint.entries();
+  if (entries.empty() || !entries.front().losesInode()) return false;
+  const auto &from = entries.front(), &to = entries.back();
+  auto moved = lookup(*view, from.directory, from.name());
+  if (entries.size() == 1) return moved && moved->elsewhere;
+  auto replaced = lookup(*view, to.directory, to.name());
   if (moved.errnoOrZero() == kNameIsElsewhere) return false;  // only who has the old name leads
   int error = replaced.errnoOrZero();
   if (error == ESTALE || error == kNameIsElsewhere || (moved && moved->elsewhere) ||
       (replaced && replaced->elsewhere))
     return true;
-  if (rename->parent == rename->newParent) return false;
+  if (from.directory == to.directory) return false;
   // Only all MDTs together know what is above a directory.
   return (moved && S_ISDIR(moved->attributes.mode)) ||
-         (rename->exchange && replaced && S_ISDIR(replaced->attributes.mode));
+         (to.before == TouchedEntry::Old::kMoved && replaced && S_ISDIR(replaced->attributes.mode));
 }
 
 // ---- one change ----

@@ -40,7 +40,7 @@ class Coordinator {
     Command command;  // of a client, in a slot; or a MendOp
     uint16_t mdt = kAnyMdt;
     std::vector<InodeId> keepOpen;  // inodes that the client has open
-    InodeId meant;                  // see ChangeRequest
+    InodeId meant;                  // see RmdirOp
   };
   // Whether other MDTs have a part in it. As the store is now: who asks has seen to it that the
   // names do not change.

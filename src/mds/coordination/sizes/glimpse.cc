@@ -72,7 +72,7 @@ kj::Promise<std::optional<FileTruth>> Glimpse::askWriters(
   striping::MergedWrites writes;
   try {
     for (auto& answer : co_await kj::joinPromisesFailFast(answers.finish())) {
-      auto report = decode(answer.getReport());
+      auto report = wire::decodeReport(answer.getReport());
       if (!report) co_return std::nullopt;
       writes.add(*report);
       if (!report->exists.empty() && report->generation != 0)

@@ -10,22 +10,6 @@ namespace trainfs::mds {
 
 namespace {
 
-std::string copy(capnp::Text::Reader in) {
-  return std::string(text(in));
-}
-std::string copy(capnp::Data::Reader in) {
-  return std::string(reinterpret_cast<const char*>(in.begin()), in.size());
-}
-
-Time decodeWireTime(rpc::Time::Reader in) {
-  return {in.getSeconds(), in.getNanoseconds()};
-}
-
-void encodeWireTime(const Time& in, rpc::Time::Builder out) {
-  out.setSeconds(in.seconds);
-  out.setNanoseconds(in.nanoseconds);
-}
-
 void encodeWireAttributes(const Attributes& in, rpc::Attributes::Builder out) {
   out.setInode(in.inode.value);
   out.setMode(in.mode);
@@ -36,196 +20,43 @@ void encodeWireAttributes(const Attributes& in, rpc::Attributes::Builder out) {
   out.setUsedBytes(in.usedBytes);
   out.setDevice(in.device);
   out.setFlags(in.flags);
-  encodeWireTime(in.atime, out.initAtime());
-  encodeWireTime(in.mtime, out.initMtime());
-  encodeWireTime(in.ctime, out.initCtime());
-  encodeWireTime(in.btime, out.initBtime());
+  wire::encodeTime(in.atime, out.initAtime());
+  wire::encodeTime(in.mtime, out.initMtime());
+  wire::encodeTime(in.ctime, out.initCtime());
+  wire::encodeTime(in.btime, out.initBtime());
   out.setSettings(in.settings);
   out.setAcls(in.acls);
   out.setProject(in.project);
   out.setAbsentXattrs(in.absentXattrs);
-  encodeWireTime(in.setAt, out.initSetAt());
-}
-
-Status keepOpen(capnp::List<uint64_t>::Reader in, ChangeRequest& out) {
-  if (in.size() > kKeepOpenMax) return Errno(E2BIG);
-  for (uint64_t inode : in) out.keepOpen.push_back({inode});
-  return Done{};
-}
-
-Status decodeCreate(rpc::Create::Reader in, ChangeRequest& out) {
-  if (in.getName().size() > kNameBytesMax || in.getTarget().size() > kSymlinkBytesMax)
-    return Errno(ENAMETOOLONG);
-  if (in.getLayout().size() > kLayoutTextBytesMax) return Errno(E2BIG);
-  out.op = CreateOp{.parent = {in.getParent()},
-                    .name = copy(in.getName()),
-                    .mode = in.getMode(),
-                    .umask = in.getUmask(),
-                    .device = in.getDevice(),
-                    .target = copy(in.getTarget()),
-                    .exclusive = in.getExclusive(),
-                    .writing = in.getWriting(),
-                    .unnamed = in.getUnnamed(),
-                    .linkable = in.getLinkable()};
-  out.layoutText = copy(in.getLayout());
-  out.opening = in.getOpening() || in.getWriting();
-  out.mdt = in.getMdt();
-  return Done{};
-}
-
-Status decodeRename(rpc::Rename::Reader in, ChangeRequest& out) {
-  if (in.getName().size() > kNameBytesMax || in.getNewName().size() > kNameBytesMax)
-    return Errno(ENAMETOOLONG);
-  out.op = RenameOp{.parent = {in.getParent()},
-                    .name = copy(in.getName()),
-                    .newParent = {in.getNewParent()},
-                    .newName = copy(in.getNewName()),
-                    .noReplace = in.getNoReplace(),
-                    .exchange = in.getExchange(),
-                    .whiteout = in.getWhiteout()};
-  out.meant = {in.getMeant()};
-  return keepOpen(in.getKeepOpen(), out);
-}
-
-SetAttrOp decodeSetAttr(rpc::SetAttr::Reader in) {
-  return {.inode = {in.getInode()},
-          .mask = in.getMask(),
-          .mode = in.getMode(),
-          .uid = in.getUid(),
-          .gid = in.getGid(),
-          .sizeBytes = in.getSizeBytes(),
-          .atime = decodeWireTime(in.getAtime()),
-          .mtime = decodeWireTime(in.getMtime()),
-          .flags = in.getFlags(),
-          .keepBytes = in.getKeepBytes(),
-          .project = in.getProject()};
-}
-
-Status decodeSetXattr(rpc::SetXattr::Reader in, ChangeRequest& out) {
-  if (in.getName().size() > kXattrNameBytesMax) return Errno(ERANGE);
-  bool isLayout = text(in.getName()) == kLayoutXattr;
-  if (in.getValue().size() > (isLayout ? kLayoutTextBytesMax : kXattrValueBytesMax))
-    return Errno(E2BIG);
-  out.op = SetXattrOp{.inode = {in.getInode()},
-                      .name = copy(in.getName()),
-                      .value = copy(in.getValue()),
-                      .create = in.getCreate(),
-                      .replace = in.getReplace()};
-  return Done{};
-}
-
-Status decodeWrite(rpc::Write::Reader in, ChangeRequest& out) {
-  if (in.getData().size() > kMdtBytesMax) return Errno(E2BIG);
-  out.op = WriteOp{.inode = {in.getInode()},
-                   .offsetBytes = in.getOffsetBytes(),
-                   .data = copy(in.getData()),
-                   .killPrivileges = in.getKillPrivileges(),
-                   .atEnd = in.getAtEnd()};
-  return Done{};
-}
-
-Status decodeAccessed(capnp::List<rpc::Accessed>::Reader in, ChangeRequest& out) {
-  if (in.size() > kAccessedMax) return Errno(E2BIG);
-  AccessedOp accessed;
-  for (auto file : in)
-    accessed.files.push_back(
-        {{file.getInode()}, decodeWireTime(file.getTime()), file.getSettings()});
-  out.op = std::move(accessed);
-  return Done{};
+  wire::encodeTime(in.setAt, out.initSetAt());
 }
 
 }  // namespace
 
-Result<ReportOp> decode(rpc::Report::Reader in) {
-  if (in.getExists().size() > kExistsMax) return Errno(E2BIG);
-  ReportOp report{.inode = {in.getInode()},
-                  .sizeBytes = in.getSizeBytes(),
-                  .usedBytes = in.getUsedBytes(),
-                  .mtime = decodeWireTime(in.getMtime()),
-                  .stillWriting = in.getStillWriting(),
-                  .killPrivileges = in.getKillPrivileges(),
-                  .settings = in.getSettings(),
-                  .overtaken = in.getOvertaken(),
-                  .generation = in.getGeneration()};
-  for (auto object : in.getExists())
-    report.exists.emplace_back(object.getComponent(), object.getStripe());
-  return report;
+uint16_t ChangeRequest::mdt() const {
+  const auto* create = std::get_if<CreateOp>(&op);
+  return create != nullptr ? create->mdt : kAnyMdt;
+}
+
+InodeId ChangeRequest::meant() const {
+  if (const auto* rmdir = std::get_if<RmdirOp>(&op)) return rmdir->meant;
+  if (const auto* rename = std::get_if<RenameOp>(&op)) return rename->meant;
+  return kNoInode;
+}
+
+const std::vector<InodeId>& ChangeRequest::keepOpen() const {
+  static const std::vector<InodeId> none;
+  if (const auto* unlink = std::get_if<UnlinkOp>(&op)) return unlink->keepOpen;
+  if (const auto* rmdir = std::get_if<RmdirOp>(&op)) return rmdir->keepOpen;
+  if (const auto* rename = std::get_if<RenameOp>(&op)) return rename->keepOpen;
+  return none;
 }
 
 Status decode(rpc::Operation::Reader in, ChangeRequest& out) {
-  switch (in.which()) {
-    case rpc::Operation::CREATE:
-      return decodeCreate(in.getCreate(), out);
-    case rpc::Operation::LINK: {
-      auto link = in.getLink();
-      if (link.getName().size() > kNameBytesMax) return Errno(ENAMETOOLONG);
-      out.op = LinkOp{{link.getInode()}, {link.getParent()}, copy(link.getName())};
-      return Done{};
-    }
-    case rpc::Operation::UNLINK: {
-      auto unlink = in.getUnlink();
-      if (unlink.getName().size() > kNameBytesMax) return Errno(ENAMETOOLONG);
-      out.op = UnlinkOp{.parent = {unlink.getParent()}, .name = copy(unlink.getName())};
-      return keepOpen(unlink.getKeepOpen(), out);
-    }
-    case rpc::Operation::RMDIR: {
-      auto rmdir = in.getRmdir();
-      if (rmdir.getName().size() > kNameBytesMax) return Errno(ENAMETOOLONG);
-      out.op = RmdirOp{.parent = {rmdir.getParent()}, .name = copy(rmdir.getName())};
-      out.meant = {rmdir.getMeant()};
-      return keepOpen(rmdir.getKeepOpen(), out);
-    }
-    case rpc::Operation::RENAME:
-      return decodeRename(in.getRename(), out);
-    case rpc::Operation::SETATTR:
-      out.op = decodeSetAttr(in.getSetattr());
-      return Done{};
-    case rpc::Operation::SETXATTR:
-      return decodeSetXattr(in.getSetxattr(), out);
-    case rpc::Operation::REMOVEXATTR: {
-      auto remove = in.getRemovexattr();
-      if (remove.getName().size() > kXattrNameBytesMax) return Errno(ERANGE);
-      out.op = RemoveXattrOp{{remove.getInode()}, copy(remove.getName())};
-      return Done{};
-    }
-    case rpc::Operation::REPORT: {
-      auto report = decode(in.getReport());
-      if (!report) return report.error();
-      out.op = *std::move(report);
-      return Done{};
-    }
-    case rpc::Operation::ACCESSED:
-      return decodeAccessed(in.getAccessed(), out);
-    case rpc::Operation::WRITE:
-      return decodeWrite(in.getWrite(), out);
-  }
-  KJ_FAIL_REQUIRE("unknown operation (newer protocol version)", static_cast<uint16_t>(in.which()));
-}
-
-std::vector<BatchedChange> decode(capnp::List<rpc::BatchedChange>::Reader in) {
-  KJ_REQUIRE(in.size() <= kBatchChangesMax, "too many changes in one batch", in.size());
-  std::vector<BatchedChange> changes;
-  changes.reserve(in.size());
-  for (auto change : in) {
-    KJ_REQUIRE(change.getKind() <= rpc::BatchedChange::Kind::SETATTR &&
-                   change.getTarget().size() <= kSymlinkBytesMax &&
-                   change.getName().size() <= kNameBytesMax &&
-                   change.getReport().getExists().size() <= kBatchedObjectsMax,
-               "malformed change in a batch");
-    changes.push_back({.kind = static_cast<BatchedChange::Kind>(change.getKind()),
-                       .directory = {change.getDirectory()},
-                       .inode = {change.getInode()},
-                       .name = copy(change.getName()),
-                       .uid = change.getUid(),
-                       .gid = change.getGid(),
-                       .time = decodeWireTime(change.getTime()),
-                       .permissions = change.getPermissions(),
-                       .writing = change.getWriting(),
-                       .report = *decode(change.getReport()),
-                       .target = {change.getTarget().begin(), change.getTarget().end()},
-                       .attributes = decodeSetAttr(change.getAttributes())});
-  }
-  return changes;
+  auto decoded = wire::decodeOperation(in);
+  if (!decoded) return decoded.error();
+  std::visit([&](auto& op) { out.op = std::move(op); }, *decoded);
+  return Done{};
 }
 
 Identity decode(rpc::Identity::Reader in) {
@@ -308,7 +139,7 @@ void encode(const NamesPage& in, rpc::Session::NamesResults::Builder out) {
 void encode(const ChangeRecord& in, rpc::Change::Builder out) {
   out.setIndex(in.index);
   out.setType(static_cast<uint8_t>(in.type));
-  encodeWireTime(in.time, out.initTime());
+  wire::encodeTime(in.time, out.initTime());
   out.setLastLink(in.lastLink);
   out.setHasOwner(in.hasOwner);
   out.setUid(in.uid);

@@ -13,6 +13,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/txn/peer_mdt.h"
 #include "protocol/lock_wire.h"
+#include "protocol/operation_wire.h"
 #include "trainfs/base/space.h"
 #include "trainfs/protocol/cluster_map.h"
 #include "trainfs/protocol/connection_stats.h"
@@ -25,11 +26,6 @@ namespace trainfs::mds {
 // copied.
 inline constexpr size_t kTextBytesMax = 1024;  // names of clients and hosts, uuids
 inline constexpr size_t kGroupsMax = 65536;    // NGROUPS_MAX, <linux/limits.h>
-inline constexpr size_t kKeepOpenMax = 65536;
-inline constexpr size_t kLayoutTextBytesMax = 256 * kKiB;
-inline constexpr size_t kExistsMax = kComponentsMax * kStripesMax;
-
-inline constexpr uint16_t kAnyMdt = 0xffff;  // for a new directory: whichever this one likes
 
 struct OpenedFile {
   InodeId inode;
@@ -45,21 +41,18 @@ struct ChangeRequest {
   uint64_t sequence = 0;
   Identity identity;
   Operation op;
-  std::vector<InodeId> keepOpen;  // unlink, rmdir, rename
-  InodeId meant;                  // rmdir, rename: the only one that may lose its name; or any
-  std::string layoutText;         // create
-  bool opening = false;           // create: the session has the file open afterwards
-  uint16_t mdt = kAnyMdt;         // create: that is to have the directory
-  uint64_t attachment = 0;        // of the session, over which it came
+  uint64_t attachment = 0;  // of the session, over which it came
   std::chrono::steady_clock::time_point received = std::chrono::steady_clock::now();
+
+  // These fields of the operation, or their defaults if it has none.
+  uint16_t mdt() const;
+  InodeId meant() const;
+  const std::vector<InodeId>& keepOpen() const;
 };
 
 // Errors: what is too long for its purpose. Throws for a union member of a newer protocol.
 Status decode(rpc::Operation::Reader in, ChangeRequest& out);
 Identity decode(rpc::Identity::Reader in);
-Result<ReportOp> decode(rpc::Report::Reader in);  // E2BIG
-// Throws for a list that breaks the limits of the protocol.
-std::vector<BatchedChange> decode(capnp::List<rpc::BatchedChange>::Reader in);
 std::vector<OpenedFile> decodeOpens(capnp::List<rpc::OpenFile>::Reader in);
 std::vector<std::pair<uint16_t, uint64_t>> decodeUnanswered(
     capnp::List<rpc::Unanswered>::Reader in);  // slots and sequences

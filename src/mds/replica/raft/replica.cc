@@ -36,18 +36,9 @@ constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
 
 bool grows(const Operation& op, const View& view) {
-  // One without a time only waits for earlier commands, and must not fail.
-  if (const auto* accessed = std::get_if<AccessedOp>(&op))
-    return featureLevels(view).level >= kLevelScale &&
-           std::ranges::any_of(accessed->files,
-                               [](const Accessed& file) { return file.time != Time{}; });
-  if (std::holds_alternative<HeatOp>(op)) return featureLevels(view).level >= kLevelScale;
-  if (const auto* tree = std::get_if<TreeOp>(&op))
-    return std::ranges::any_of(tree->actions, [](const TreeAction& action) {
-      return action.kind != TreeAction::kRemove && action.kind != TreeAction::kUnseal;
-    });
-  return isOneOf<CreateOp, LinkOp, SetXattrOp, SetLayoutOp, InstantiateOp, SetQuotaOp, WriteOp,
-                 HoldDirectoryOp, CloneOp, CountTotalsOp, ImportOp>(op);
+  const Growth growth = growthOf(op);
+  if (growth == Growth::kFromLevelScale) return featureLevels(view).level >= kLevelScale;
+  return growth == Growth::kGrows;
 }
 
 kj::Exception deposed() {

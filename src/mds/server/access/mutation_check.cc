@@ -11,6 +11,7 @@
 #include "mds/coordination/leases/lease_service.h"
 #include "mds/server/access/change_rules.h"
 #include "mds/state/namespace/held_directories.h"
+#include "protocol/new_attributes.h"
 
 namespace trainfs::mds {
 namespace {
@@ -19,36 +20,29 @@ namespace {
 constexpr int64_t kAtimeSkewSeconds = 60;
 
 // The name of the operation for the audit log, and its first inode.
-struct AuditSubject {
-  using Subject = std::pair<std::string_view, InodeId>;
-  Subject operator()(const CreateOp& op) const { return {"create", op.parent}; }
-  Subject operator()(const LinkOp& op) const { return {"link", op.inode}; }
-  Subject operator()(const UnlinkOp& op) const { return {"unlink", op.parent}; }
-  Subject operator()(const RmdirOp& op) const { return {"rmdir", op.parent}; }
-  Subject operator()(const RenameOp& op) const { return {"rename", op.parent}; }
-  Subject operator()(const SetAttrOp& op) const { return {"setattr", op.inode}; }
-  Subject operator()(const SetXattrOp& op) const { return {"setxattr", op.inode}; }
-  Subject operator()(const RemoveXattrOp& op) const { return {"removexattr", op.inode}; }
-  Subject operator()(const ReportOp& op) const { return {"report", op.inode}; }
-  Subject operator()(const WriteOp& op) const { return {"write", op.inode}; }
-  Subject operator()(const auto& /*other*/) const { return {"execute", kNoInode}; }
-};
+std::pair<std::string_view, InodeId> auditSubjectOf(const Operation& op) {
+  const Footprint footprint = footprintOf(op);
+  if (op.index() < kClientOperationNames.size()) {
+    const auto name = kClientOperationNames[op.index()];
+    if (footprint.namesInode()) return {name, footprint.inode()};
+    if (!footprint.entries().empty()) return {name, footprint.entries().front().directory};
+  }
+  return {"execute", kNoInode};
+}
 
 // The log returns the stored outcome whatever the operation is, but the MDS recalls and describes
 // the inodes that the operation names. A create still has to open the file that it has made.
 void replaceByHarmless(ChangeRequest& request) {
   const auto* create = std::get_if<CreateOp>(&request.op);
-  if (create != nullptr && S_ISREG(create->mode) && request.opening) {
-    const bool writing = create->writing;
-    request.op =
-        CreateOp{.parent = kRootInode, .mode = S_IFREG, .writing = writing, .unnamed = true};
+  if (create != nullptr && S_ISREG(create->mode) && create->opening != Opening::kNot) {
+    request.op = CreateOp{.parent = kRootInode,
+                          .mode = S_IFREG,
+                          .writing = create->writing,
+                          .opening = create->opening,
+                          .unnamed = true};
   } else {
     request.op = AccessedOp{};
   }
-  request.keepOpen.clear();
-  request.layoutText.clear();
-  request.meant = kNoInode;
-  request.mdt = kAnyMdt;
 }
 
 }  // namespace
@@ -64,7 +58,7 @@ std::optional<int> MutationCheck::admit(ChangeRequest& request, bool isRepeated)
     return 0;
   }
   if (verdict.isUndecided()) return std::nullopt;
-  const auto [action, inode] = std::visit(AuditSubject{}, request.op);
+  const auto [action, inode] = auditSubjectOf(request.op);
   return rights_.refuse(action, inode, verdict);
 }
 
@@ -102,8 +96,8 @@ Verdict MutationCheck::filterAccessed(AccessedOp& op) {
 // leads where it did for the check. After ESTALE, a client looks the names up again and retries.
 Verdict MutationCheck::pinTarget(ChangeRequest& request, InodeId target) {
   auto& rename = std::get<RenameOp>(request.op);
-  if (request.meant != kNoInode && request.meant != target) return {ESTALE};
-  request.meant = target;
+  if (rename.meant != kNoInode && rename.meant != target) return {ESTALE};
+  rename.meant = target;
   if (target != kNoInode) return {};
   if (rename.exchange) return {ENOENT};
   addedNoReplace_ |= !std::exchange(rename.noReplace, true);
@@ -116,8 +110,8 @@ int MutationCheck::translate(int error) const {
 
 // The client may have opened the file under a delegation. Other inodes in the list have no effect.
 void MutationCheck::keepVictimOpen(ChangeRequest& request, InodeId victim) {
-  if (victim == kNoInode || std::ranges::find(request.keepOpen, victim) == request.keepOpen.end())
-    return;
+  const auto& keepOpen = request.keepOpen();
+  if (victim == kNoInode || std::ranges::find(keepOpen, victim) == keepOpen.end()) return;
   inquiry_.decide([&] {
     InodeFacts facts;
     if (inquiry_.find(victim, facts).isAllowed())
@@ -212,16 +206,14 @@ Verdict MutationCheck::checkBatchedCreate(const BatchedChange& change,
     return wasCreated && inquiry_.grantableByMode(file) == kGrantBoth ? Verdict{} : Verdict{ENOLCK};
   }
   if (batched_.contains(change.inode)) return {ENOLCK};
-  uint32_t mode = change.mode();
   if (change.kind == Kind::kMkdir) {
     // A client keeps to the limit itself. The margin is for the holds that it is returning.
     const size_t holds = rights_.service().parts.leases.holds().countOf(rights_.session().id);
     if (holds >= 2 * kHoldsPerSessionMax) return {ENOLCK, "the session has too many holds"};
     batchedHolds_.insert(change.inode);
-    mode |= directory.mode & S_ISGID;
   }
   batched_[change.inode] = {.attributes = {.inode = change.inode,
-                                           .mode = mode,
+                                           .mode = newInodeMode({.mode = change.mode()}, directory),
                                            .uid = change.uid,
                                            .gid = inheritedGroup(directory, change.gid)},
                             .parent = change.directory};

@@ -355,7 +355,8 @@ kj::Promise<void> SessionRpc::executeBatch(ExecuteBatchContext context) {
   InFlight inFlight(*this, Call::kExecute);
   auto params = context.getParams();
   KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
-  BatchRequest request{params.getSlot(), params.getSequence(), decode(params.getChanges())};
+  BatchRequest request{params.getSlot(), params.getSequence(),
+                       wire::decodeChanges(params.getChanges())};
   context.releaseParams();
   if (auto turn = awaitTurn(touchBatch, request.changes)) {
     co_await *turn;

@@ -25,7 +25,6 @@
 #include "striping/layout_text.h"
 #include "striping/pools.h"
 #include "trainfs/base/values.h"
-#include "trainfs/protocol/acl_names.h"
 
 namespace trainfs::mds {
 
@@ -40,11 +39,6 @@ constexpr kj::Duration kPlanAnewDelayLeast = 2 * kj::MILLISECONDS,
 // Then the truncating client releases the inode and retries, in case the append depends on that.
 constexpr kj::Duration kAppendWaitMax = 500 * kj::MILLISECONDS;
 
-bool makesGarbage(const Operation& op) {
-  return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op) ||
-         std::holds_alternative<SetLayoutOp>(op);
-}
-
 // This makes garbage if the file has an object on a lost OST, or is the last to share one.
 bool emptiesFile(const Operation& op) {
   auto* set = std::get_if<SetAttrOp>(&op);
@@ -54,10 +48,6 @@ bool emptiesFile(const Operation& op) {
 bool isShared(const Operation& op, const View& view) {
   const auto record = findInode(view, inodeChangedBy(op));
   return record && record->isRegular() && decodeLayoutOf(*record).isShared();
-}
-
-bool removesName(const Operation& op) {
-  return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RmdirOp>(op);
 }
 
 // What is made in it may inherit from its attributes.
@@ -86,47 +76,42 @@ bool hasObjectsBeyond(const Node& file, uint64_t sizeBytes) {
 
 // The file whose size or objects it changes, so that it comes before a truncation or after it.
 InodeId fileShapedBy(const Operation& op) {
-  auto* set = std::get_if<SetAttrOp>(&op);
-  auto* xattr = std::get_if<SetXattrOp>(&op);
-  if (set != nullptr && (set->mask & (kSetSize | kGrowSize))) return set->inode;
-  if (xattr != nullptr && xattr->name == kLayoutXattr) return xattr->inode;
-  return kNoInode;
+  return footprintOf(op).inodeIf(Footprint::kSize | Footprint::kLayout);
 }
 
 // The names that are there afterwards and were not, or led to another inode. Two: of an exchange.
 std::vector<Outdated::Name> newNames(const Operation& op) {
-  if (auto* create = std::get_if<CreateOp>(&op); create != nullptr && !create->unnamed)
-    return {{create->parent, create->name}};
-  if (auto* link = std::get_if<LinkOp>(&op)) return {{link->parent, link->name}};
-  auto* rename = std::get_if<RenameOp>(&op);
-  if (rename == nullptr) return {};
-  std::vector<Outdated::Name> names{{rename->newParent, rename->newName}};
-  if (rename->exchange) names.push_back({rename->parent, rename->name});
+  const Footprint footprint = footprintOf(op);
+  std::vector<Outdated::Name> names;
+  for (const auto wanted : {TouchedEntry::New::kResult, TouchedEntry::New::kExchanged})
+    for (auto& entry : footprint.entries())
+      if (entry.after == wanted) names.push_back({entry.directory, entry.name()});
   return names;
 }
 
-// The entries that it adds, removes or replaces.
-std::vector<Outdated::Name> entriesOf(const Operation& op) {
-  if (auto* unlink = std::get_if<UnlinkOp>(&op)) return {{unlink->parent, unlink->name}};
-  if (auto* rmdir = std::get_if<RmdirOp>(&op)) return {{rmdir->parent, rmdir->name}};
-  if (auto* rename = std::get_if<RenameOp>(&op))
-    return {{rename->parent, rename->name}, {rename->newParent, rename->newName}};
-  return newNames(op);
+void holdNames(const ChangeRequest& request, const Session& session, NamesInFlight::Hold& hold) {
+  const Footprint footprint = footprintOf(request.op);
+  for (auto& entry : footprint.changedEntries())
+    if (checkName(entry.name())) hold.name(entry.directory, entry.name());
+  // A request that is sent again must find its slot's reply, and not be refused while it is logged.
+  if (session.access) hold.name({session.id.value}, "/slot" + std::to_string(request.slot));
 }
 
 // True if another MDT has the entry by which the client has routed the request.
 bool isMisrouted(const Operation& op, const View& view) {
-  const auto entries = entriesOf(op);
-  if (entries.empty() || !checkName(entries.front().text)) return false;
+  const Footprint footprint = footprintOf(op);
+  const auto entries = footprint.changedEntries();
+  if (entries.empty() || !checkName(entries.front().name())) return false;
   const auto& entry = entries.front();
-  return loadDirectory(view, entry.directory, entry.text).errnoOrZero() == kNameIsElsewhere;
+  return loadDirectory(view, entry.directory, entry.name()).errnoOrZero() == kNameIsElsewhere;
 }
 
 // The inode behind the name that an rmdir removes or a rename moves to, if this MDT has the name.
 InodeId targetOf(const Operation& op, const View& view) {
-  const auto entries = entriesOf(op);
+  const Footprint footprint = footprintOf(op);
+  const auto entries = footprint.changedEntries();
   if (entries.empty()) return kNoInode;
-  const auto node = mds::lookup(view, entries.back().directory, entries.back().text);
+  const auto node = mds::lookup(view, entries.back().directory, entries.back().name());
   return node ? node->attributes.inode : kNoInode;
 }
 
@@ -140,10 +125,8 @@ bool namesFormerObjects(const ReportOp& report, const Operations::Parts& parts) 
 }
 
 bool mayChangePaths(const Operation& op) {
-  if (auto* set = std::get_if<SetAttrOp>(&op)) return set->mask & (kSetMode | kSetUid | kSetGid);
-  if (auto* set = std::get_if<SetXattrOp>(&op)) return set->name == kAccessAclXattr;
-  if (auto* remove = std::get_if<RemoveXattrOp>(&op)) return remove->name == kAccessAclXattr;
-  return std::holds_alternative<RenameOp>(op) || std::holds_alternative<RmdirOp>(op);
+  using enum Footprint::Effect;
+  return footprintOf(op).hasAny(kPermissions | kOwner | kDirectoryTree);
 }
 
 // An atime only grows, so one from a client whose clock is far ahead would stay.
@@ -175,11 +158,12 @@ kj::Promise<void> Operations::execute(std::shared_ptr<Session> session, ChangeRe
   if (!queue.isFirst()) co_await queue.untilFirst();
   // A new directory takes one turn of the MDTs' round-robin, however many attempts it needs.
   const bool takesTurn =
-      parts_.mdts.several() && makesTopDirectory(request.op) && request.mdt == kAnyMdt &&
+      parts_.mdts.several() && makesTopDirectory(request.op) && request.mdt() == kAnyMdt &&
       certainError(*parts_.store.snapshot(), request.op, [](InodeId) { return true; }) == 0;
   // A single MDT repeats attempts too: one that reads a held directory only starts the recall.
   for (auto delay = kPlanAnewDelayLeast;; delay = std::min(2 * delay, kPlanAnewDelayMost)) {
-    if (takesTurn && !isServing(parts_.mdts, request.mdt)) request.mdt = parts_.mdts.next();
+    if (takesTurn && !isServing(parts_.mdts, request.mdt()))
+      std::get<CreateOp>(request.op).mdt = parts_.mdts.next();
     co_await attempt(session, request, reply);
     if (reply.error != kPlanAnew) co_return;
     reply = {};
@@ -189,110 +173,62 @@ kj::Promise<void> Operations::execute(std::shared_ptr<Session> session, ChangeRe
 
 InodeId Operations::jointDirectory(const ChangeRequest& request) const {
   if (!parts_.mdts.several()) return kNoInode;
-  auto entries = entriesOf(request.op);
+  const Footprint footprint = footprintOf(request.op);
+  const auto entries = footprint.changedEntries();
   if (entries.empty()) return kNoInode;
   bool joint =
-      makesTopDirectory(request.op) || parts_.coordinator.concerns(request.op, request.mdt);
+      makesTopDirectory(request.op) || parts_.coordinator.concerns(request.op, request.mdt());
   return joint ? entries.front().directory : kNoInode;
 }
 
 // The slot does not record such an error. If the reply is lost, the request runs when it is resent.
 int Operations::unloggedError(const ChangeRequest& request, const Session& session) {
-  if (!request.layoutText.empty()) return 0;
+  if (!footprintOf(request.op).changesEntries()) return 0;
+  auto* create = std::get_if<CreateOp>(&request.op);
+  if (create != nullptr && !create->layoutText.empty()) return 0;
   int error = certainError(*parts_.store.snapshot(), request.op, [&](InodeId directory) {
     return !parts_.promised.has(directory) && !parts_.leases.holds().isHeld(directory);
   });
-  if (error == 0 || request.meant != kNoInode || isRepeated(request, session)) return 0;
+  if (error == 0 || request.meant() != kNoInode || isRepeated(request, session)) return 0;
   parts_.statistics.unloggedFailures.add();
   return error;
 }
 
+// The steps are plain functions that return what to wait for. A nested coroutine would return in a
+// later turn of the event loop, when its result no longer holds and other requests have overtaken.
 kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRequest request,
                                       ChangeReply& reply) {
+  // Admit. A request that is forbidden or certain to fail must recall nothing.
   auto hold = parts_.names.hold();
-  const auto entries = entriesOf(request.op);
-  for (auto& entry : entries)
-    if (checkName(entry.text)) hold.name(entry.directory, entry.text);
   const auto access = session->access;
-  // A request that is sent again must find its slot's reply, and not be refused while it is logged.
-  if (access) hold.name({session->id.value}, "/slot" + std::to_string(request.slot));
+  holdNames(request, *session, hold);
   if (!hold.isFirst()) co_await hold.untilFirst();
   while (parts_.choices.clock().awaitsVote()) co_await parts_.choices.clock().changed();
-  // A forbidden request must recall nothing. It is checked again when it is its turn.
   const auto check = access ? access->beginCheck() : nullptr;
-  while (check && !isDecided(*check, request, *session, reply)) co_await check->wait();
+  Attempt state{*session, request, reply, check.get()};
+  while (auto wait = checkRights(state)) co_await *std::move(wait);
   if (reply.error != 0) co_return;
-  if (auto checked = checkSnapshotRules(parts_.store, parts_.participant.peers(), request.op)) {
-    const int error = co_await *std::move(checked);
-    reply.error = isRepeated(request, *session) ? 0 : error;
-    if (reply.error != 0) co_return;
-  }
-  if (auto* create = std::get_if<CreateOp>(&request.op); create != nullptr && S_ISREG(create->mode))
-    if (auto path = parts_.tiers.fetchPathOf(create->parent)) co_await *std::move(path);
-  reply.error = entries.empty() ? 0 : unloggedError(request, *session);
+  if (auto wait = checkSnapshots(state)) co_await *std::move(wait);
   if (reply.error != 0) co_return;
-  for (auto& holds = parts_.leases.holds(); holds.anyReserved();) {
-    const InodeId held = holdNearQuota(*parts_.store.snapshot(), holds, request.identity, request.op);
-    if (held == kNoInode) break;
-    co_await holds.returned(held);
-  }
+  if (auto wait = fetchPathForTiers(request.op)) co_await *std::move(wait);
+  reply.error = unloggedError(request, *session);
+  if (reply.error != 0) co_return;
+
+  // Wait until nothing is in the way.
+  while (auto wait = recallReservedQuota(request)) co_await *std::move(wait);
   LeaseService::Claim claim(parts_.leases, session->id);
-  for (bool appendEnded = false, areTreesChecked = false;;) {
-    const bool isBetweenAppends = std::exchange(appendEnded, false);
-    if (!isItsTurn(request.op, claim)) {
-      if (co_await waitForTurn(request.op, claim)) continue;
-      reply.error = EINPROGRESS;
-    } else if (check && changingOwner_.contains(inodeChangedBy(request.op))) {
-      co_await ownerChanged_.wait();
-      continue;
-    } else if (check && !isDecided(*check, request, *session, reply)) {
-      co_await check->wait();
-      continue;
-    }
-    if (reply.error != 0) co_return;
-    auto step = clearSetGroupId(request, *session);
-    if (!step && !std::exchange(areTreesChecked, true))
-      step = checkRenamedTrees(parts_, *session, request);
-    if (step) {
-      reply.error = co_await *std::move(step);
-      if (reply.error != 0) co_return;
-      continue;
-    }
-    auto append = isBetweenAppends ? std::nullopt : awaitAppend(request, *session);
-    if (!append) break;
-    appendEnded = co_await *std::move(append);
-    if (appendEnded) continue;
-    reply.error = EINPROGRESS;
-    co_return;
-  }
-  if (auto* set = std::get_if<SetAttrOp>(&request.op);
-      set != nullptr && (set->mask & kSetSize) &&
-      parts_.leases.openers().mayBeExecuted(set->inode, session->id) &&
-      !isRepeated(request, *session)) {
-    reply.error = co_await parts_.leases.isExecuted(set->inode, session->id) ? ETXTBSY : EINPROGRESS;
-    co_return;
-  }
-  // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
-  session->requireAttachment(request.attachment);
-  // The name may have moved while the request waited. What follows takes it for absent then.
-  if (isMisrouted(request.op, *parts_.store.snapshot()) && !isRepeated(request, *session))
-    reply.error = kNameIsElsewhere;
-  else if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
-    reply.error = good.error().code();
+  while (auto wait = nextObstacle(state, claim)) co_await *std::move(wait);
+  if (reply.error != 0) co_return;
+
+  // Submit, in the same turn of the event loop.
   Submitted submitted;
-  if (reply.error == 0) reply.error = submit(*session, request, submitted);
+  reply.error = prepareAndSubmit(state, hold, submitted);
   if (reply.error != 0) co_return;
-  auto outcome = co_await submitted.outcome;
-  if (submitted.changesPaths) ++pathChanges_;
-  reply.error = check ? check->translate(outcome.error) : outcome.error;
-  reply.existed = outcome.existed;
-  reply.time = {.queue = submitted.at - request.received,
-                .disk = std::chrono::steady_clock::now() - submitted.at};
-  reply.sessionOver = outcome.error == ESTALE && outcome.value == kEndThisSession;
+  const auto outcome = co_await submitted.outcome;
+
+  // Reply.
+  takeOutcome(state, submitted, outcome, claim);
   if (reply.error != 0) co_return;
-  tellNames(*session, claim, reply);
-  if (submitted.reap) parts_.reaper.kick();
-  if (submitted.report && outcome.value == kSizeToBeAsked) parts_.recovery.kick();
   if (submitted.opens) {
     if (auto good = co_await created(session, outcome, submitted.writing); !good) {
       // Without a name nobody could ever reach it again.
@@ -314,19 +250,106 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
   if (reply.node && (submitted.report || submitted.writing)) tellRoom(*reply.node);
 }
 
-bool Operations::isDecided(ChangeCheck& check, ChangeRequest& request, const Session& session,
-                           ChangeReply& reply) {
-  const auto error = check.admit(request, isRepeated(request, session));
-  reply.error = error.value_or(0);
-  return error.has_value();
+Operations::Wait Operations::checkRights(Attempt& state) {
+  if (state.check == nullptr) return std::nullopt;
+  const auto error = state.check->admit(state.request, isRepeated(state.request, state.session));
+  if (!error) return state.check->wait();
+  state.reply.error = *error;
+  return std::nullopt;
+}
+
+Operations::Wait Operations::checkSnapshots(Attempt& state) {
+  auto checked = checkSnapshotRules(parts_.store, parts_.participant.peers(), state.request.op);
+  if (!checked) return std::nullopt;
+  return checked->then([this, &state](int error) {
+    state.reply.error = isRepeated(state.request, state.session) ? 0 : error;
+  });
+}
+
+Operations::Wait Operations::fetchPathForTiers(const Operation& op) {
+  auto* create = std::get_if<CreateOp>(&op);
+  if (create == nullptr || !S_ISREG(create->mode)) return std::nullopt;
+  return parts_.tiers.fetchPathOf(create->parent);
+}
+
+Operations::Wait Operations::recallReservedQuota(const ChangeRequest& request) {
+  auto& holds = parts_.leases.holds();
+  if (!holds.anyReserved()) return std::nullopt;
+  const InodeId held = holdNearQuota(*parts_.store.snapshot(), holds, request.identity, request.op);
+  if (held == kNoInode) return std::nullopt;
+  return holds.returned(held);
+}
+
+Operations::Wait Operations::nextObstacle(Attempt& state, LeaseService::Claim& claim) {
+  auto& request = state.request;
+  int& error = state.reply.error;
+  if (error != 0) return std::nullopt;
+  const bool isBetweenAppends = std::exchange(state.appendEnded, false);
+  if (!isItsTurn(request.op, claim))
+    return waitForTurn(request.op, claim).then([&state](bool mayGoOn) {
+      if (!mayGoOn) state.reply.error = EINPROGRESS;
+    });
+
+  if (state.check != nullptr && changingOwner_.contains(inodeChangedBy(request.op)))
+    return ownerChanged_.wait();
+  if (auto wait = checkRights(state); wait || error != 0) return wait;
+
+  auto step = clearSetGroupId(request, state.session);
+  if (!step && !std::exchange(state.areTreesChecked, true))
+    step = checkRenamedTrees(parts_, state.session, request);
+  if (step) return step->then([&state](int result) { state.reply.error = result; });
+
+  if (auto append = isBetweenAppends ? std::nullopt : awaitAppend(request, state.session))
+    return append->then([&state](bool hasEnded) {
+      state.appendEnded = hasEnded;
+      if (!hasEnded) state.reply.error = EINPROGRESS;
+    });
+  return refuseIfExecuted(state);
+}
+
+Operations::Wait Operations::refuseIfExecuted(Attempt& state) {
+  auto* set = std::get_if<SetAttrOp>(&state.request.op);
+  if (set == nullptr || !set->sets(kSetSize) ||
+      !parts_.leases.openers().mayBeExecuted(set->inode, state.session.id) ||
+      isRepeated(state.request, state.session))
+    return std::nullopt;
+  return parts_.leases.isExecuted(set->inode, state.session.id).then([&state](bool isExecuted) {
+    state.reply.error = isExecuted ? ETXTBSY : EINPROGRESS;
+  });
+}
+
+int Operations::prepareAndSubmit(Attempt& state, NamesInFlight::Hold& hold, Submitted& submitted) {
+  auto& request = state.request;
+  auto& session = state.session;
+  // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
+  session.requireAttachment(request.attachment);
+  // The name may have moved while the request waited. What follows takes it for absent then.
+  if (isMisrouted(request.op, *parts_.store.snapshot()) && !isRepeated(request, session))
+    return kNameIsElsewhere;
+  if (auto good = prepare(request, session, hold); !good && !isRepeated(request, session))
+    return good.error().code();
+  return submit(session, request, submitted);
+}
+
+void Operations::takeOutcome(Attempt& state, const Submitted& submitted, const Outcome& outcome,
+                             const LeaseService::Claim& claim) {
+  auto& reply = state.reply;
+  if (submitted.changesPaths) ++pathChanges_;
+  reply.error = state.check != nullptr ? state.check->translate(outcome.error) : outcome.error;
+  reply.existed = outcome.existed;
+  reply.time = {.queue = submitted.at - state.request.received,
+                .disk = std::chrono::steady_clock::now() - submitted.at};
+  reply.sessionOver = outcome.error == ESTALE && outcome.value == kEndThisSession;
+  if (reply.error != 0) return;
+  tellNames(state.session, claim, reply);
+  if (submitted.reap) parts_.reaper.kick();
+  if (submitted.report && outcome.value == kSizeToBeAsked) parts_.recovery.kick();
 }
 
 std::shared_ptr<void> Operations::noteOwnerChange(const Operation& op) {
-  auto* set = std::get_if<SetAttrOp>(&op);
-  const InodeId inode = inodeChangedBy(op);
-  const bool setsOthers = set != nullptr &&
-                          (set->mask & (kSetFlags | kSetProject | kAddMarks | kRemoveMarks));
-  if (inode == kNoInode || !(setsOthers || mayChangePaths(op))) return nullptr;
+  using enum Footprint::Effect;
+  const InodeId inode = footprintOf(op).inodeIf(kPermissions | kOwner | kFlags | kProjectOrMarks);
+  if (inode == kNoInode) return nullptr;
   changingOwner_.insert(inode);
   return {this, [this, inode](void*) {
             changingOwner_.erase(changingOwner_.find(inode));
@@ -372,24 +395,27 @@ int Operations::submit(const Session& session, ChangeRequest& request, Submitted
   }
   submitted.grownBytes = growthToAnnounce(session, request.op);
   auto* create = std::get_if<CreateOp>(&request.op);
-  submitted.reap = makesGarbage(request.op) ||
+  submitted.reap = footprintOf(request.op).hasAny(Footprint::kFreesObjects) ||
                    (emptiesFile(request.op) && (!parts_.osts.config().lostTargets.empty() ||
                                                 isShared(request.op, *parts_.store.snapshot())));
   submitted.report = std::holds_alternative<ReportOp>(request.op);
-  submitted.opens = create != nullptr && request.opening && S_ISREG(create->mode);
+  submitted.opens = create != nullptr && create->opening != Opening::kNot && S_ISREG(create->mode);
   submitted.writing = submitted.opens && create->writing;
   submitted.makesDirectory = create != nullptr && S_ISDIR(create->mode);
   bool cuts = cutsObjects(request.op);
   bool joint =
-      parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, session);
-  bool another = !joint && request.meant != kNoInode &&
-                 targetOf(request.op, *parts_.store.snapshot()) != request.meant;
+      parts_.coordinator.concerns(request.op, request.mdt()) && !isRepeated(request, session);
+  bool another = !joint && request.meant() != kNoInode &&
+                 targetOf(request.op, *parts_.store.snapshot()) != request.meant();
   if (another && !isRepeated(request, session)) return ESTALE;
   submitted.names = newNames(request.op);
   if (create != nullptr && !create->unnamed && !joint)
     parts_.leases.table().noteNew(session.id, create->parent, create->newInode);
   submitted.changesPaths = mayChangePaths(request.op);
   auto ownerChange = noteOwnerChange(request.op);
+  const uint16_t mdt = request.mdt();
+  const InodeId meant = request.meant();
+  auto keepOpen = joint ? request.keepOpen() : std::vector<InodeId>();
   submitted.at = std::chrono::steady_clock::now();
   Command command{.session = session.id,
                   .slot = request.slot,
@@ -397,8 +423,7 @@ int Operations::submit(const Session& session, ChangeRequest& request, Submitted
                   .identity = std::move(request.identity),
                   .now = parts_.choices.now(),
                   .op = std::move(request.op)};
-  auto change = joint  ? parts_.coordinator.run({std::move(command), request.mdt,
-                                                 std::move(request.keepOpen), request.meant})
+  auto change = joint  ? parts_.coordinator.run({std::move(command), mdt, std::move(keepOpen), meant})
                 : cuts ? parts_.truncations.run(std::move(command))
                 : reportsAccess ? parts_.accessReports.append(std::move(command))
                                 : parts_.log.append(std::move(command));
@@ -521,7 +546,7 @@ std::optional<kj::Promise<bool>> Operations::awaitAppend(const ChangeRequest& re
 
 bool Operations::isPromised(const Operation& op, const Outdated& outdated) const {
   if (!parts_.promised.any()) return false;
-  bool ofNames = !newNames(op).empty() || removesName(op);
+  bool ofNames = footprintOf(op).changesEntries();
   if (!ofNames && !changesDirectory(op, *parts_.store.snapshot())) return false;
   return std::ranges::any_of(outdated.inodes,
                              [&](auto& changed) { return parts_.promised.has(changed.inode); });
@@ -552,8 +577,11 @@ kj::Promise<Status> Operations::created(std::shared_ptr<Session> session, Outcom
 
 Status Operations::prepare(ChangeRequest& request, const Session& session,
                            NamesInFlight::Hold& hold) {
-  if (auto* create = std::get_if<CreateOp>(&request.op))
-    return prepareCreate(*create, request.layoutText, session);
+  // An older replica would stop at the command.
+  const FeatureLevel needed = featureLevelOf(request.op);
+  if (needed != 0 && featureLevels(*parts_.store.snapshot()).level < needed)
+    return Errno(EOPNOTSUPP);
+  if (auto* create = std::get_if<CreateOp>(&request.op)) return prepareCreate(*create, session);
   if (auto* rmdir = std::get_if<RmdirOp>(&request.op)) {
     prepareRemoval(rmdir->parent, rmdir->name, request, session, hold, rmdir->holders);
   } else if (auto* unlink = std::get_if<UnlinkOp>(&request.op)) {
@@ -561,23 +589,17 @@ Status Operations::prepare(ChangeRequest& request, const Session& session,
   } else if (auto* rename = std::get_if<RenameOp>(&request.op)) {
     if (rename->whiteout) rename->newInode = parts_.choices.newInode();
     prepareRemoval(rename->newParent, rename->newName, request, session, hold, rename->holders);
-  } else if (auto* set = std::get_if<SetAttrOp>(&request.op)) {
-    // An older replica would stop at the command.
-    if ((set->mask & (kAddMarks | kRemoveMarks)) &&
-        featureLevels(*parts_.store.snapshot()).level < kLevelSnapshots)
-      return Errno(EOPNOTSUPP);
   } else {
     return prepareLayout(request, session);
   }
   return Done{};
 }
 
-Status Operations::prepareCreate(CreateOp& op, const std::string& layoutText,
-                                 const Session& session) {
+Status Operations::prepareCreate(CreateOp& op, const Session& session) {
   op.newInode = parts_.choices.newInode();
   bool regular = S_ISREG(op.mode);
-  if (!layoutText.empty()) {
-    auto parsed = striping::parseLayout(layoutText);
+  if (!op.layoutText.empty()) {
+    auto parsed = striping::parseLayout(op.layoutText);
     if (!parsed.error.empty()) return Errno(EINVAL);
     if (auto good = parts_.choices.admitCopies(parsed.layout); !good) return good;
     op.layout = std::move(parsed.layout);
@@ -670,7 +692,7 @@ void Operations::prepareRemoval(InodeId parent, const std::string& name,
   InodeId inode = victim->attributes.inode;
   hold.doom(inode);
   for (auto holder : parts_.sessions.holders(inode)) holders.emplace_back(inode, holder);
-  auto& keepOpen = request.keepOpen;
+  auto& keepOpen = request.keepOpen();
   if (std::find(keepOpen.begin(), keepOpen.end(), inode) != keepOpen.end())
     holders.emplace_back(inode, session.id);
   // An earlier release would take away what they are about to hold.

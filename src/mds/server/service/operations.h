@@ -167,9 +167,6 @@ class Operations {
   InodeId jointDirectory(const ChangeRequest& request) const;
   // An error that can be returned without a recall or a log entry, or 0. See certainError().
   int unloggedError(const ChangeRequest& request, const Session& session);
-  // For a restricted session. False: the check has to wait. Otherwise it has set `reply.error`.
-  bool isDecided(ChangeCheck& check, ChangeRequest& request, const Session& session,
-                 ChangeReply& reply);
   // Hold the result while the mutation is in the log.
   std::shared_ptr<void> noteOwnerChange(const Operation& op);
   // A mutation on its way through the log, and what has to be done afterwards.
@@ -181,6 +178,28 @@ class Operations {
     uint64_t grownBytes = 0;            // the new size, if other clients have to learn of it
     std::chrono::steady_clock::time_point at;
   };
+
+  // The steps of attempt(). One that refuses the request sets `reply.error`, at once or when its
+  // wait ends.
+  struct Attempt {
+    Session& session;
+    ChangeRequest& request;
+    ChangeReply& reply;
+    ChangeCheck* check;  // null unless the session is restricted
+    bool appendEnded = false, areTreesChecked = false;
+  };
+  using Wait = std::optional<kj::Promise<void>>;
+  Wait checkRights(Attempt& state);
+  Wait checkSnapshots(Attempt& state);
+  Wait fetchPathForTiers(const Operation& op);
+  Wait recallReservedQuota(const ChangeRequest& request);
+  // Checks everything again after each wait. Nothing: the request has failed, or it is its turn.
+  Wait nextObstacle(Attempt& state, LeaseService::Claim& claim);
+  Wait refuseIfExecuted(Attempt& state);
+  int prepareAndSubmit(Attempt& state, NamesInFlight::Hold& hold, Submitted& submitted);
+  void takeOutcome(Attempt& state, const Submitted& submitted, const Outcome& outcome,
+                   const LeaseService::Claim& claim);
+
   // Returns an errno, or 0 if `submitted` is filled in. Takes the operation out of `request`.
   int submit(const Session& session, ChangeRequest& request, Submitted& submitted);
   // Puts the inode and the new names into the reply. True: its size still has to be settled.
@@ -191,7 +210,7 @@ class Operations {
   // Fills in what the leader chooses, and enters the inode that it removes in `hold`.
   Status prepare(ChangeRequest& request, const Session& session, NamesInFlight::Hold& hold);
   bool isRepeated(const ChangeRequest& request, const Session& session);
-  Status prepareCreate(CreateOp& op, const std::string& layoutText, const Session& session);
+  Status prepareCreate(CreateOp& op, const Session& session);
   Status prepareLayout(ChangeRequest& request, const Session& session);
   void cutWhatOthersWrote(const Session& session, Operation& op);
   Result<Layout> newLayout(const Node& node, std::string_view text, const Session& session);

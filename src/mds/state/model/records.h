@@ -38,9 +38,6 @@ inline constexpr size_t kOstTextBytesMax = 1024;  // uuid, host, node, rack
 inline constexpr size_t kOstPortsMax = 1024;
 inline constexpr size_t kMdtServersMax = 16;
 
-// What a directory's st_size and st_blocks say; as in Lustre it is one block, whatever is in it.
-inline constexpr uint64_t kDirectoryBytes = 4096;
-
 struct InodeRecord {
   Attributes attributes;
   // Where the inode is named first: the directory, and the cookie of the entry's place in it. Kept

@@ -1,6 +1,5 @@
 #include "mds/state/namespace/new_inode.h"
 
-#include <linux/fs.h>
 #include <sys/stat.h>
 #include <xxhash.h>
 
@@ -11,57 +10,27 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/privileges.h"
+#include "protocol/new_attributes.h"
 #include "striping/layout_record.h"
-#include "trainfs/protocol/absent_xattrs.h"
 
 namespace trainfs::mds {
 namespace {
 
-// Linux inode_init_owner(): in a set-group-ID directory the group is the directory's and a
-// directory inherits the bit; a file loses it for a caller who is neither in that group nor
-// privileged.
-void setOwner(Attributes& attributes, const Attributes& parent, const Identity& identity) {
-  attributes.uid = identity.uid;
-  attributes.gid = identity.gid;
-  if (!(parent.mode & S_ISGID)) return;
-  attributes.gid = parent.gid;
-  bool executable = (attributes.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
-  if (S_ISDIR(attributes.mode))
-    attributes.mode |= S_ISGID;
-  else if (executable && !maySetGroupId(identity, parent.gid))
-    attributes.mode &= ~uint32_t{S_ISGID};
-}
-
-// As ext4: what concerns files of all kinds goes on to what is made in a directory.
-uint32_t inheritedFlags(uint32_t ofParent, uint32_t mode) {
-  uint32_t inherited = FS_NODUMP_FL | FS_NOATIME_FL | kUncharged;
-  if (S_ISREG(mode) || S_ISDIR(mode)) inherited |= FS_SYNC_FL;
-  if (S_ISDIR(mode)) inherited |= FS_DIRSYNC_FL | FS_PROJINHERIT_FL;
-  return ofParent & inherited;
-}
-
 InodeRecord recordFor(const CreateOp& op, const Command& command, const InodeRecord& parent) {
+  const InodeRequest request{.inode = op.newInode,
+                             .mode = op.mode,
+                             .uid = command.identity.uid,
+                             .gid = command.identity.gid,
+                             .maySetGroupId = maySetGroupId(command.identity, parent.attributes.gid),
+                             .device = op.device,
+                             .targetBytes = op.target.size(),
+                             .time = command.now};
   InodeRecord record;
-  auto& attributes = record.attributes;
-  attributes.inode = op.newInode;
-  attributes.mode = op.mode & (S_IFMT | 07777);
-  attributes.links = 1;
-  attributes.absentXattrs = kNoXattrs;
-  attributes.flags = inheritedFlags(parent.attributes.flags, op.mode);
-  attributes.atime = attributes.mtime = attributes.ctime = attributes.btime = command.now;
-  setOwner(attributes, parent.attributes, command.identity);
-  if (parent.attributes.flags & FS_PROJINHERIT_FL) attributes.project = parent.attributes.project;
+  record.attributes = newInodeAttributes(request, parent.attributes);
   if (!op.layout.components.empty() && (S_ISREG(op.mode) || S_ISDIR(op.mode)))
     record.layout = striping::encodeLayout(op.layout);
-  if (S_ISCHR(op.mode) || S_ISBLK(op.mode)) attributes.device = op.device;
-  if (S_ISLNK(op.mode)) {
-    attributes.mode = S_IFLNK | 0777;
-    attributes.sizeBytes = op.target.size();
-    record.target = op.target;
-  }
+  if (S_ISLNK(op.mode)) record.target = op.target;
   if (record.isDirectory()) {
-    attributes.links = 2;
-    attributes.sizeBytes = attributes.usedBytes = kDirectoryBytes;
     record.hashSeed =
         XXH3_64bits_withSeed(&op.newInode.value, sizeof op.newInode.value, parent.hashSeed);
     // Root's default reaches everybody without one, so it is not copied: as Lustre.

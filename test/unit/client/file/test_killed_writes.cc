@@ -18,16 +18,17 @@ TEST_CASE("a killed caller's write that no OST was asked for leaves at once", "[
   auto places = std::make_shared<Places>(1, std::chrono::milliseconds(0));
   OrderedAccess::Pass before;
   f.inode->access->exclusive([&](OrderedAccess::Pass pass) { before = std::move(pass); });
-  bool answered = false;
+  int error = 0;
   auto transfer = transferIn(pool, places);
   std::span<const std::byte> data(transfer->memory(), 10);
-  f.files.writes().write(f.inode, 0, data, {}, [&](auto) { answered = true; }, transfer);
+  f.files.writes().write(f.inode, 0, data, {},
+                         [&](auto done) { error = done.errnoOrZero(); }, transfer);
   REQUIRE(places->take() == nullptr);
   f.files.writes().withdraw(f.inode, *transfer);
   CHECK(places->take() != nullptr);
   before.reset();
   CHECK(f.script.asked().empty());
-  CHECK(!answered);
+  CHECK(error == EINTR);
   // Nothing is left in the line.
   bool next = false;
   f.inode->access->exclusive([&](OrderedAccess::Pass) { next = true; });

@@ -1,4 +1,4 @@
-#include "library/base/task.h"
+#include "library/base/loop.h"
 
 #include <chrono>
 

@@ -1,12 +1,11 @@
-// Coroutines over the callbacks of the client. A coroutine always continues on the thread of its
-// Loop, never on one of the client's. So the same code serves a call that blocks its caller, and
-// thousands of reads on one thread.
+// Where the library's coroutines run. They await a Reply instead of awaitCallback(), and so
+// continue on the thread of their Loop, never on one of the client's. The same code then serves a
+// call that blocks its caller, and thousands of reads on one thread.
 #pragma once
 
 #include <atomic>
 #include <condition_variable>
 #include <coroutine>
-#include <exception>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -14,62 +13,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/task.h"
 #include "trainfs/result.h"
 
 namespace trainfs::library {
-
-// Yields a Result<T>. It starts when it is awaited, and must be awaited to its end.
-template <typename T>
-class [[nodiscard]] Task {
- public:
-  struct Promise {
-    struct Return : std::suspend_always {
-      std::coroutine_handle<> await_suspend(std::coroutine_handle<Promise> self) noexcept {
-        return self.promise().caller;
-      }
-    };
-    Task get_return_object() { return Task(std::coroutine_handle<Promise>::from_promise(*this)); }
-    std::suspend_always initial_suspend() { return {}; }
-    Return final_suspend() noexcept { return {}; }
-    void return_value(Result<T> value) { result.emplace(std::move(value)); }
-    // The client may still use the caller's buffers, so the call must not simply fail.
-    void unhandled_exception() { std::terminate(); }
-
-    std::coroutine_handle<> caller;
-    std::optional<Result<T>> result;
-  };
-  using promise_type = Promise;
-
-  Task(Task&& other) noexcept : handle_(std::exchange(other.handle_, nullptr)) {}
-  Task& operator=(Task&&) = delete;
-  ~Task() {
-    if (handle_) handle_.destroy();
-  }
-
-  bool await_ready() const { return false; }
-  std::coroutine_handle<> await_suspend(std::coroutine_handle<> caller) {
-    handle_.promise().caller = caller;
-    return handle_;
-  }
-  Result<T> await_resume() { return std::move(*handle_.promise().result); }
-
- private:
-  explicit Task(std::coroutine_handle<Promise> handle) : handle_(handle) {}
-
-  std::coroutine_handle<Promise> handle_;
-};
-
-// A coroutine that starts at once and frees itself.
-struct Detached {
-  struct Promise {
-    Detached get_return_object() { return {}; }
-    std::suspend_never initial_suspend() { return {}; }
-    std::suspend_never final_suspend() noexcept { return {}; }
-    void return_void() {}
-    void unhandled_exception() { std::terminate(); }
-  };
-  using promise_type = Promise;
-};
 
 // Resumes coroutines on the thread that runs it. post() is for any thread.
 class Loop {
@@ -79,10 +26,13 @@ class Loop {
   void runUntil(const bool& done);
 
   template <typename T>
-  Result<T> run(Task<T> task) {
+  Result<T> run(Task<Result<T>> task) {
     std::optional<Result<T>> result;
     bool done = false;
-    finish(std::move(task), result, done);
+    spawn(std::move(task), [&](Result<T> value) {
+      result.emplace(std::move(value));
+      done = true;
+    });
     runUntil(done);
     return std::move(*result);
   }
@@ -95,12 +45,6 @@ class Loop {
   Entry enter() { return {{}, *this}; }
 
  private:
-  template <typename T>
-  static Detached finish(Task<T> task, std::optional<Result<T>>& result, bool& done) {
-    result.emplace(co_await task);
-    done = true;
-  }
-
   std::mutex mutex_;
   std::condition_variable posted_;
   std::vector<std::coroutine_handle<>> ready_;
