@@ -6,9 +6,11 @@
            test/bench/driver/ and test/load/
   shell    shellcheck
   layout   the include order in tools/dev/lint/layers.toml
+  manual   its links, anchors, source paths and code names, and the pages that
+           other files name; --changed and --since do not narrow this
 
 The linters cover tracked and untracked files, except ignored files and those in
-tools/dev/lint/exempt.txt. The layout check covers exempt files too. Missing
+tools/dev/lint/exempt.txt. The last two checks cover exempt files too. Missing
 linters are installed first. The exit status is 0 if all checks ran and found
 nothing, and 1 otherwise.
 """
@@ -23,6 +25,7 @@ import go_linters
 from compilation import Compilation, prepare_default_build
 from layers import Rules
 from linters import Linters
+from manual import Manual
 from tree import ROOT, Language, LintError, changed_files, language, list_files
 
 ENVIRONMENT = """environment:
@@ -79,6 +82,7 @@ def check(arguments: argparse.Namespace) -> Iterator[str]:
     """Yields the findings of all checks, the fastest checks first."""
     files = list_files()
     selected = select(files, arguments.paths)
+    yield from Manual(files).check(selected)  # A change can break a reference in a file that has not changed.
     if (arguments.changed or arguments.since) and (changed := changed_files(arguments.since)) is not None:
         selected = [path for path in selected if path in changed]
     exempt = set(exemptions.read(exemptions.EXEMPT))
