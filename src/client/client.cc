@@ -10,6 +10,11 @@
 
 #include "auth/keyring.h"
 #include "client/activity/activity_meter.h"
+#include "client/cache/attribute_view.h"
+#include "client/cache/handle_view.h"
+#include "client/cache/loss_view.h"
+#include "client/cache/open_view.h"
+#include "client/cache/report_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/disk_cache/disk_cache.h"
 #include "client/file/idle_opens.h"
@@ -198,9 +203,7 @@ Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::sec
 bool Client::admitsAttributes(Inode& inode, const Inodes::Taken& taken,
                               const Coherence::Answering& answering) {
   if (!taken.current || !answering.mayCache()) return false;
-  const MutexLock lock(inode.mutex);
-  // Measuring the allocated size changes the attributes without an invalidation.
-  return inode.kept && inode.changedAt == taken.changedAt && !inode.isUnmeasured();
+  return AttributeView(inode).isUnchangedSince(taken.changedAt);
 }
 
 // ---- what the MDS says ----
@@ -313,8 +316,7 @@ void Client::batchDiverged(const std::vector<BatchedChange>& changes, int error)
   for (auto id : affected) {
     {
       const auto inode = inodes_.obtain(id);
-      const MutexLock lock(inode->mutex);
-      inode->losses.addForHandles();
+      LossView(*inode).addForHandles();
     }
     inodes_.dropIfUnused(id);
   }
@@ -328,10 +330,7 @@ void Client::loseLocks(uint16_t mdt) {
   constexpr size_t kLinesMax = 16;
   size_t lost = 0;
   for (auto id : heldLocks_.lose(mdt)) {
-    if (auto inode = inodes_.find(id)) {
-      const MutexLock lock(inode->mutex);
-      inode->losses.addForHandles();
-    }
+    if (auto inode = inodes_.find(id)) LossView(*inode).addForHandles();
     if (++lost <= kLinesMax)
       spdlog::error("the file locks on inode {} were lost when the MDS session ended", id.value);
   }
@@ -379,18 +378,14 @@ void Client::recalled(uint16_t mdt, const std::vector<Recall>& recalls, Forgotte
 void Client::grown(InodeId id, uint64_t sizeBytes, std::function<void(bool)> done) {
   auto inode = inodes_.find(id);
   if (!inode || sizeBytes > kFileBytesMax) return done(false);
-  MutexLock lock(inode->mutex);
-  const bool mappable = inode->open.isMappable();
-  lock.unlock();
-  if (!mappable) return done(false);
+  if (!HandleView(*inode).isMappable()) return done(false);
   upper_->extend(id, sizeBytes, [done = std::move(done)] { done(true); });
 }
 
 OpenFile Client::uses(InodeId id) {
   auto inode = inodes_.find(id);
   if (!inode) return {id};
-  const MutexLock lock(inode->mutex);
-  return inode->open.reportUse(id);
+  return OpenView(*inode).reportUse();
 }
 
 // The client that asks may be opening the file.
@@ -398,8 +393,7 @@ ReportOp Client::written(InodeId id) {
   auto inode = inodes_.find(id);
   if (!inode) return {.inode = id};
   inodes_.tellGrowth(*inode);
-  const MutexLock lock(inode->mutex);
-  return inode->report();
+  return ReportView(*inode).current();
 }
 
 void Client::writeBack(InodeId id, std::function<void()> done) {

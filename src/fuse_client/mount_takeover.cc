@@ -7,6 +7,7 @@
 #include <ranges>
 #include <stdexcept>
 
+#include "client/cache/attribute_view.h"
 #include "client/restart/takeover.h"
 #include "fuse_client/restart/restart_reply.h"
 
@@ -30,8 +31,7 @@ void inheritFile(FuseMount& mount, Takeover& takeover, HandleTable::Entry& entry
   handle.pages = mount.invalidator().pages().open(record.inode, isFirst);
   handle.pages->opened(handle.dirtiesPages(), false);
   if (handle.file.mappable) mount.inheritedSizes().add(record.inode, record.settings);
-  const MutexLock lock(handle.file.inode->mutex);
-  handle.file.inode->attributes.flags |= record.inodeFlags;
+  AttributeView(*handle.file.inode).inheritFlags(record.inodeFlags);
 }
 
 // The kernel does not have the handles of the requests that are `waiting`. Returns how many it has.

@@ -1,3 +1,5 @@
-client_core_sources += files('compact_inode.cc', 'data_tags.cc', 'entry_table.cc', 'forgotten.cc', 'inode.cc',
-  'inode_records.cc', 'inodes.cc', 'loss_ledger.cc', 'open_state.cc', 'pending_writes.cc', 'quota_rooms.cc',
-  'shared_values.cc', 'write_state.cc')
+client_core_sources += files('attribute_view.cc', 'compact_inode.cc', 'data_tags.cc', 'entry_table.cc',
+  'forgotten.cc', 'handle_view.cc', 'inode.cc', 'inode_records.cc', 'inodes.cc', 'layout_view.cc',
+  'loss_ledger.cc', 'loss_view.cc', 'open_state.cc', 'open_view.cc', 'pending_writes.cc', 'quota_rooms.cc',
+  'read_view.cc', 'recovery_view.cc', 'report_view.cc', 'resize_view.cc', 'shared_values.cc', 'value_view.cc',
+  'write_state.cc', 'write_view.cc')

@@ -8,6 +8,7 @@
 #include <iterator>
 
 #include "client/base/realtime.h"
+#include "client/cache/read_view.h"
 
 namespace trainfs::client {
 
@@ -84,12 +85,7 @@ void AccessTimes::tellMore() {
   }
   if (some.empty()) return;
   AccessedOp op;
-  for (auto& inode : some) {
-    const MutexLock lock(inode->mutex);
-    auto& last = inode->lastRead;
-    last.untold = false;
-    if (last.at) op.files.push_back({inode->id, *last.at, last.settings});
-  }
+  for (auto& inode : some) ReadView(*inode).takeAccessTime(op);
   if (op.files.empty()) return tellMore();
   mds_.execute({}, std::move(op), [this](Result<Outcome>) { tellMore(); });
 }

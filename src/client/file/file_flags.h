@@ -8,13 +8,13 @@
 #include <linux/falloc.h>
 #include <linux/fs.h>
 
+#include "client/cache/attribute_view.h"
 #include "client/cache/inodes.h"
 
 namespace trainfs::client {
 
 inline uint32_t flagsOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.attributes.flags;
+  return AttributeView(inode).lastKnown().flags;
 }
 
 // may_open(), for writing.

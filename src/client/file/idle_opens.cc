@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/cache/handle_view.h"
 #include "mds.capnp.h"
 
 namespace trainfs::client {
@@ -11,8 +12,7 @@ std::optional<std::vector<OpenFile>> announceIdleOpens(Inodes& inodes, uint16_t 
   const auto isWritten = [&](InodeId id) {
     const auto inode = inodes.find(id);
     if (!inode) return false;
-    const MutexLock lock(inode->mutex);
-    return inode->open.hasWriters();
+    return HandleView(*inode).hasWriters();
   };
   if (!ids || !inodes.unreported().empty() || std::ranges::any_of(*ids, isWritten))
     return std::nullopt;

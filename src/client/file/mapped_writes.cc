@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/cache/loss_view.h"
+
 namespace trainfs::client {
 
 struct MappedWrites::Write {
@@ -86,8 +88,7 @@ void MappedWrites::finish(const WritePtr& write) {
   if (error != 0) {
     spdlog::error("file {:x}: write-back of {} mapped bytes at offset {} failed: {}",
                   inode.id.value, bytes, write->offsetBytes, std::strerror(error));
-    const MutexLock inodeLock(inode.mutex);
-    inode.losses.add(Errno(error));
+    LossView(inode).add(Errno(error));
   }
   inode.writes.stored(write->ticket);
   if (answer) return answer(error == 0 ? Result<size_t>(bytes) : Errno(error));

@@ -8,6 +8,10 @@
 #include <mutex>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/handle_view.h"
+#include "client/cache/value_view.h"
+#include "client/cache/write_view.h"
 #include "client/heat/read_heat.h"
 #include "client/ops/data_ops.h"
 #include "client/ops/local_attributes.h"
@@ -25,15 +29,9 @@ namespace {
 
 // The kernel leaves these bits to the file system, so it has not checked this.
 bool mayClearPrivileges(Inode& inode, const Identity& caller) {
-  const MutexLock lock(inode.mutex);
-  auto& attributes = inode.attributes;
+  const Attributes attributes = AttributeView(inode).lastKnown();
   return caller.uid == 0 || caller.uid == attributes.uid || S_ISDIR(attributes.mode) ||
          (attributes.mode & (S_ISUID | S_ISGID)) == 0;
-}
-
-bool isOpenForWriting(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.open.hasWriters();
 }
 
 struct AttributeChange {
@@ -97,35 +95,24 @@ bool isVirtualXattr(std::string_view name) {
 
 // True if a reply to a request sent at `askedAt` is still valid, and stays so until a recall.
 bool isCachedSince(Client& client, Inode& inode, Instant askedAt) {
-  const MutexLock lock(inode.mutex);
-  return client.coherence().mayCache() && inode.isCached() && inode.changedAt <= askedAt;
+  return AttributeView(inode).isCachedSince(askedAt, client.coherence());
 }
 
 // True if the cached attributes show that the inode has none of these xattrs and ACLs.
 bool isKnownAbsent(Client& client, Inode& inode, uint8_t xattrBits, uint8_t aclBits) {
   if (!isCachedSince(client, inode, client.inodes().now())) return false;
-  const MutexLock lock(inode.mutex);
-  return (inode.attributes.absentXattrs & xattrBits) == xattrBits &&
-         (inode.attributes.acls & aclBits) == 0;
-}
-
-std::shared_ptr<const std::string>& aclOf(Inode& inode, AclBits which) {
-  return which == kHasAccessAcl ? inode.acls.access : inode.acls.inherited;
+  const Attributes attributes = AttributeView(inode).lastKnown();
+  return (attributes.absentXattrs & xattrBits) == xattrBits && (attributes.acls & aclBits) == 0;
 }
 
 std::shared_ptr<const std::string> cachedAcl(Client& client, Inode& inode, AclBits which) {
-  const MutexLock lock(inode.mutex);
-  return client.coherence().mayCache() && inode.hasValidAcls() ? aclOf(inode, which) : nullptr;
+  return ValueView(inode).acl(which, client.coherence());
 }
 
 // For a request that was sent at `askedAt`, while the inode was delegated.
 void cacheAcl(Client& client, Inode& inode, AclBits which, const std::string& value,
               Instant askedAt) {
-  const MutexLock lock(inode.mutex);
-  if (inode.changedAt > askedAt) return;
-  if (!inode.hasValidAcls()) inode.acls = {};
-  inode.aclsAt = inode.changedAt;
-  aclOf(inode, which) = client.inodes().sharedValues().share(value);
+  ValueView(inode).keepAcl(which, value, askedAt, client.inodes().sharedValues());
 }
 
 // The kernel caches an ACL until it next requests the attributes, which fgetxattr(2) does not do.
@@ -188,7 +175,7 @@ void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
     if (!mayClearPrivileges(*inode, call->identity())) {
       // This is chown(-1, -1), or the kernel's first step of fallocate or copy_file_range. Those
       // need a writable handle, and clear the bits themselves when they change the data.
-      if (!isOpenForWriting(*inode)) return answer(Errno(EPERM));
+      if (!HandleView(*inode).hasWriters()) return answer(Errno(EPERM));
       return call->client().files().attributes().get(inode, std::move(answer));
     }
     op.mask = kKillPrivileges;
@@ -208,11 +195,7 @@ void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
 void announceSize(const CallPtr& call, const InodePtr& inode, uint64_t sizeBytes,
                   std::function<void()> next) {
   if (sizeBytes == 0 || !call->client().heat().sizesMatter()) return next();
-  MutexLock lock(inode->mutex);
-  const bool isNew = inode->open.hasWriters() && inode->present().sizeBytes == 0 && inode->layout &&
-                     inode->layout->generation <= 1;
-  lock.unlock();
-  if (!isNew) return next();
+  if (!WriteView(*inode).isNewAndEmpty()) return next();
   const SetXattrOp op{
       .inode = inode->id,
       .name = striping::kLayoutXattr,
@@ -290,9 +273,7 @@ void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>
 void statfs(const CallPtr& call, InodeId id, Answer<FsStats> answer) {
   auto& client = call->client();
   auto inode = client.inodes().obtain(id);
-  MutexLock lock(inode->mutex);
-  const Attributes cached = inode->attributes;
-  lock.unlock();
+  const Attributes cached = AttributeView(*inode).lastKnown();
   // The current attributes of a file could need an OST that is down.
   if (S_ISREG(cached.mode)) return client.mds().statfs(cached.project, std::move(answer));
   auto replied = [&client, answer = std::move(answer)](const Result<Inodes::Taken>& taken) {

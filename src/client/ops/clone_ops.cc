@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/base/realtime.h"
+#include "client/cache/attribute_view.h"
 #include "client/file/layout_calls.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/namespace_ops.h"
@@ -55,11 +56,7 @@ void startCloning(const CloningPtr& cloning) {
         client.inodes().forgetState(id);  // it may have taken effect
         return cloning->answer(node.error());
       }
-      {
-        const MutexLock lock(cloning->target->mutex);
-        cloning->target->unreported.noteSet(true, node->attributes.settings);
-        cloning->target->allocation.noteHole();
-      }
+      AttributeView(*cloning->target).noteCloned(node->attributes.settings);
       client.inodes().takeChange(*cloning->target, *node, askedAt);
       client.upperCache().invalidateAcls(id);
       client.upperCache().invalidateAttributes(
@@ -76,10 +73,7 @@ void cloneFile(const CallPtr& call, InodeId source, const InodePtr& target, bool
   if (!onSameMdt(source, target->id)) return answer(Errno(EXDEV));
   FileClone clone{.source = source, .target = target->id, .seal = seal};
   clone.caller = call->identity().uid == 0 ? call->identity() : call->identityWithGroups();
-  {
-    const MutexLock lock(target->mutex);
-    clone.settings = target->attributes.settings;
-  }
+  clone.settings = AttributeView(*target).lastKnown().settings;
   startCloning(std::make_shared<Cloning>(call, target, std::move(clone), std::move(answer)));
 }
 

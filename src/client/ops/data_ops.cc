@@ -10,6 +10,8 @@
 #include <optional>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/handle_view.h"
 #include "client/file/file_flags.h"
 #include "client/heat/read_heat.h"
 #include "client/ops/attribute_ops.h"
@@ -150,8 +152,7 @@ Task<Status> checkFreeSpace(Client& client, Inode& inode, uint64_t bytes) {
   const auto stats = co_await awaitCallback<Result<FsStats>>(
       [&client](auto done) { client.mds().statfs(0, std::move(done)); });
   if (!stats) co_return stats.error();
-  const MutexLock lock(inode.mutex);
-  const uint64_t used = inode.present().usedBytes;
+  const uint64_t used = AttributeView(inode).present().usedBytes;
   // The total is 0 until an OST has reported, for example just after a restart.
   if (stats->totalBytes != 0 && bytes > used && bytes - used > stats->availableBytes)
     co_return Errno(ENOSPC);
@@ -161,10 +162,7 @@ Task<Status> checkFreeSpace(Client& client, Inode& inode, uint64_t bytes) {
 // Like a write, fallocate clears the set-user-ID and set-group-ID bits. The kernel does not say
 // here whether the caller has CAP_FSETID, so only root keeps them.
 Task<Status> clearPrivileges(const CallPtr& call, const InodePtr& inode) {
-  {
-    const MutexLock lock(inode->mutex);
-    if ((inode->attributes.mode & (S_ISUID | S_ISGID)) == 0) co_return Done{};
-  }
+  if ((AttributeView(*inode).lastKnown().mode & (S_ISUID | S_ISGID)) == 0) co_return Done{};
   if (call->identity().uid == 0 && !actsAsOtherUser(*call)) co_return Done{};
   co_return co_await awaitCallback<Status>([call, inode](auto done) {
     setAttributesAndInvalidate(call, inode, {.inode = inode->id, .mask = kKillPrivileges},
@@ -207,25 +205,19 @@ Task<> serveAllocate(CallPtr call, InodePtr inode, int mode, FileRange range, An
   }
 }
 
-bool mayHaveDirtyPages(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.open.hasWriters() && inode.open.isMappable();
-}
-
 // Dirty pages of a shared mapping may cover what is still a hole on the OSTs.
 Task<> seekAfterWriteBacks(Client& client, InodePtr inode, uint64_t offsetBytes, Sought sought,
                            Answer<uint64_t> answer) {
-  if (mayHaveDirtyPages(*inode)) co_await invalidateUpperPages(client, inode->id);
+  if (HandleView(*inode).mayHaveDirtyPages()) co_await invalidateUpperPages(client, inode->id);
   co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kStored);
   client.files().reads().seek(inode, offsetBytes, sought, std::move(answer));
 }
 
 // A size report clears the other privileges, but it names no caller.
 bool writeClearsSetGroupId(CallContext& call, Inode& inode, const WriteMode& mode) {
-  MutexLock lock(inode.mutex);
-  if (!isSetGroupIdWithoutExecute(inode.attributes.mode)) return false;
-  const uint32_t gid = inode.attributes.gid;
-  lock.unlock();
+  const Attributes attributes = AttributeView(inode).lastKnown();
+  if (!isSetGroupIdWithoutExecute(attributes.mode)) return false;
+  const uint32_t gid = attributes.gid;
   if (actsAsOtherUser(call)) {
     const auto key = call.client().key().get();
     return !key || !credentialsUnder(*key).isInGroup(gid);

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/loss_view.h"
 #include "client/ops/local_change.h"
 #include "client/ops/loss_checks.h"
 
@@ -27,8 +29,7 @@ DirectoryReader::DirectoryReader(Client& client, InodeId directory, int flags)
     : client_(client), directory_(client.inodes().obtain(directory)), flags_(flags) {
   client_.inodes().addHandle(directory_, false);
   noteDirectoryOpened(client_, *directory_);
-  const MutexLock lock(directory_->mutex);
-  losses_ = directory_->losses.newMark();
+  losses_ = LossView(*directory_).newMark();
 }
 
 void DirectoryReader::sync(const CallPtr& call, Answer<Done> answer) {
@@ -39,13 +40,11 @@ void DirectoryReader::sync(const CallPtr& call, Answer<Done> answer) {
 }
 
 uint64_t DirectoryReader::lossMark() const {
-  const MutexLock lock(directory_->mutex);
-  return *losses_;
+  return LossView(*directory_).valueOf(losses_);
 }
 
 void DirectoryReader::inheritLossMark(uint64_t earlier) {
-  const MutexLock lock(directory_->mutex);
-  losses_ = directory_->losses.inheritMark(earlier);
+  LossView(*directory_).inheritMark(losses_, earlier);
 }
 
 void DirectoryReader::close() {
@@ -164,9 +163,7 @@ Status DirectoryReader::copyTo(DirectorySink& sink, Position position) {
 // Returns false if the sink is full.
 bool DirectoryReader::copyDots(DirectorySink& sink, uint64_t cookie) const {
   if (cookie >= kCookieDotDot) return true;
-  MutexLock lock(directory_->mutex);
-  const InodeId parent = directory_->parent == kNoInode ? directory_->id : directory_->parent;
-  lock.unlock();
+  const InodeId parent = AttributeView(*directory_).parentOrSelf();
   if (cookie < kCookieDot && !sink.addName(".", directory_->id, S_IFDIR, kCookieDot)) return false;
   return sink.addName("..", parent, S_IFDIR, kCookieDotDot);
 }

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/open_file.h"
 #include "trainfs/protocol/acl_names.h"
@@ -31,9 +32,7 @@ class KeyCheck final : public std::enable_shared_from_this<KeyCheck> {
   void start(InodePtr inode, uint8_t wanted) {
     inode_ = std::move(inode);
     wanted_ = wanted;
-    MutexLock lock(inode_->mutex);
-    const auto known = inode_->known ? std::optional(inode_->attributes) : std::nullopt;
-    lock.unlock();
+    const auto known = AttributeView(*inode_).ifKnown();
     if (known) return fetchAcl(*known);
     call_->client().files().attributes().getOrEstimate(
         inode_, [self = shared_from_this()](const Result<Inodes::Taken>& taken) {

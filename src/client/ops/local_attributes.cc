@@ -8,6 +8,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/handle_view.h"
+#include "client/cache/resize_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/ops/local_rights.h"
 #include "trainfs/base/clock_skew.h"
@@ -109,12 +112,7 @@ std::optional<Inodes::Taken> queueAttributes(CallContext& call, Inode& inode, co
                                                               plan->changesGroup);
   if (!time) return std::nullopt;
   predictTimes(plan->node.attributes, op, *time);
-  {
-    const MutexLock lock(inode.mutex);
-    if ((op.mask & kSetSizeOrMtime) != 0)
-      inode.unreported.noteSet(/*size=*/false, plan->node.attributes.settings);
-    if ((op.mask & (kSetAtime | kSetAtimeNow)) != 0) inode.lastRead.at.reset();
-  }
+  ResizeView(inode).noteSetLocally(op, plan->node.attributes.settings);
   return client.inodes().takeChange(inode, plan->node, askedAt);
 }
 
@@ -122,10 +120,7 @@ std::optional<Inodes::Taken> queueAttributes(CallContext& call, Inode& inode, co
 // write may be in flight either, because it belongs to the old count of settings.
 void whenFileIsQuiet(Client& client, const InodePtr& inode, bool setsMtime,
                      std::function<void(Pass)> next) {
-  MutexLock lock(inode->mutex);
-  const bool mayHaveQueuedReport = !inode->open.hasWriters() && !inode->open.isIdle();
-  lock.unlock();
-  if (mayHaveQueuedReport) client.mds().asyncDirops()->hurry(inode->id);
+  if (HandleView(*inode).mayHaveQueuedReport()) client.mds().asyncDirops()->hurry(inode->id);
   if (!setsMtime) return inode->syncs->exclusive(std::move(next));
   exclusively(inode, [&client, inode, next = std::move(next)](Pass access) {
     inode->syncs->exclusive([&client, inode, next, access = std::move(access)](Pass syncs) {
@@ -171,9 +166,8 @@ std::optional<uint32_t> modeOfMinimalAcl(std::string_view acl) {
 // The set-group-ID bit would depend on the caller's groups.
 std::optional<SetAttrOp> chmodFor(Inode& inode, std::string_view acl) {
   const auto mode = modeOfMinimalAcl(acl);
-  const MutexLock lock(inode.mutex);
-  const uint32_t present = inode.attributes.mode;
-  if (!mode || !inode.isCached() || S_ISLNK(present) || (present & S_ISGID) != 0)
+  const auto cached = AttributeView(inode).ifCached();
+  if (!mode || !cached || S_ISLNK(cached->mode) || (cached->mode & S_ISGID) != 0)
     return std::nullopt;
   return SetAttrOp{.inode = inode.id, .mask = kSetMode, .mode = *mode};
 }

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "client/cache/attribute_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/ops/local_rights.h"
 #include "protocol/new_attributes.h"
@@ -57,8 +58,7 @@ bool couldChangeEntries(Client& client, const LocalRights& rights, InodeId id) {
   if (!client.key().hasPermissionsChecked()) return true;
   const auto directory = client.inodes().find(id);
   if (!directory) return false;
-  const MutexLock lock(directory->mutex);
-  return rights.mayChangeEntries(directory->attributes);
+  return rights.mayChangeEntries(AttributeView(*directory).lastKnown());
 }
 
 }  // namespace
@@ -94,10 +94,9 @@ std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& ide
 bool LocalChange::readDirectory(InodeId id) {
   const auto inode = client_.inodes().find(id);
   if (!inode) return false;
-  const MutexLock lock(inode->mutex);
-  directory_ = {.attributes = inode->attributes, .layout = inode->layout, .lease = inode->lease};
-  return inode->isCached() && inode->attributes.links != 0 &&
-         (inode->attributes.flags & kFlagsAgainstHolds) == 0;
+  const bool isCached = AttributeView(*inode).copyTo(directory_);
+  return isCached && directory_.attributes.links != 0 &&
+         (directory_.attributes.flags & kFlagsAgainstHolds) == 0;
 }
 
 bool LocalChange::planCreate(const CreateOp& op) {
@@ -136,9 +135,9 @@ bool LocalChange::planRemoval(const std::string& name) {
 // An open inode would live on, and its handles need the attributes from the MDS's reply.
 bool LocalChange::isPlainVictim(Inode& victim) {
   const bool allKinds = client_.mds().asyncDirops()->ticketFor(change_.directory, true) != 0;
-  const MutexLock lock(victim.mutex);
-  const auto& inode = victim.attributes;
-  if (!victim.isCached() || victim.lease != change_.directory || victim.open.hasHandles() ||
+  const auto state = AttributeView(victim).snapshot();
+  const auto& inode = state.attributes;
+  if (!state.isCached || state.lease != change_.directory || state.hasHandles ||
       (inode.flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) != 0)
     return false;
   if (change_.kind == ChangeKind::kRmdir)
@@ -228,12 +227,10 @@ void noteSynchronous(Client& client, const Identity& identity, const Operation& 
 void noteDirectoryOpened(Client& client, Inode& directory) {
   AsyncDirops* dirops = client.mds().asyncDirops();
   if (dirops == nullptr || !dirops->writesBehind() || !dirops->isRemovingTree()) return;
-  MutexLock lock(directory.mutex);
-  const Attributes attributes = directory.attributes;
-  const InodeId parent = directory.parent;
-  lock.unlock();
-  const LocalRights rights(client.key(), {.uid = attributes.uid, .gid = attributes.gid});
-  if (rights.mayChangeEntries(attributes)) dirops->expectRemoval(directory.id, parent);
+  const auto state = AttributeView(directory).snapshot();
+  const LocalRights rights(client.key(),
+                           {.uid = state.attributes.uid, .gid = state.attributes.gid});
+  if (rights.mayChangeEntries(state.attributes)) dirops->expectRemoval(directory.id, state.parent);
 }
 
 void noteListed(Client& client, const DirPage& page, Instant askedAt) {

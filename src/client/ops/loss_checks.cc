@@ -6,6 +6,8 @@
 #include <utility>
 #include <variant>
 
+#include "client/cache/loss_view.h"
+
 namespace trainfs::client::ops {
 namespace {
 
@@ -13,11 +15,7 @@ namespace {
 // Returns the directory below which to look for such a name, if any.
 InodeId scopeOfLostNames(Inodes& inodes, Inode& inode) {
   if (inodes.lossLedger().isEmpty() || inode.id == inodes.root()) return kNoInode;
-  const MutexLock lock(inode.mutex);
-  const bool hasOneName = S_ISDIR(inode.attributes.mode) || inode.attributes.links == 1;
-  const InodeId directory = hasOneName ? inode.parent : kNoInode;
-  if (!inodes.lossLedger().hasEntriesIn(directory)) return kNoInode;
-  return directory == kNoInode ? inodes.root() : directory;
+  return LossView(inode).scopeOfLostNames(inodes.lossLedger(), inodes.root());
 }
 
 // Fails once if the caller tries another way to the name that it was refused.
@@ -38,8 +36,7 @@ Status takeSyncErrors(CallContext& call, Inode& inode, const Losses::Mark& mark,
   bool isLost = !ledger.isEmpty() && ledger.refusesSyncOf(inode.id, call.process());
   for (const InodeName& name : names)
     isLost |= ledger.refusesSyncOf({name.parent, name.name}, call.process());
-  const MutexLock lock(inode.mutex);
-  const Status status = inode.losses.take(mark);
+  const Status status = LossView(inode).take(mark);
   return status && isLost ? Errno(EIO) : status;
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/task.h"
+#include "client/cache/value_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/ops/loss_checks.h"
 #include "client/ops/mutation.h"
@@ -148,10 +149,8 @@ Entry cacheMadeNode(Client& client, const CreateOp& op, const Outcome& outcome, 
   const auto taken = inodes.takeChange(*inode, *outcome.node, askedAt);
   inodes.setParent(*inode, op.parent);
   if (outcome.keepNames) inodes.entries().putEmpty(inode->id, askedAt);
-  if (outcome.local && !op.target.empty()) {
-    const MutexLock lock(inode->mutex);
-    inode->linkTarget = inodes.sharedValues().share(op.target);
-  }
+  if (outcome.local && !op.target.empty())
+    ValueView(*inode).keepLinkTarget(op.target, inodes.sharedValues());
   auto* dirops = client.mds().asyncDirops();
   if (outcome.keepNames && !outcome.local && dirops != nullptr && dirops->writesBehind())
     dirops->noteMade(inode->id);
@@ -311,11 +310,7 @@ void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
 void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {
   auto& client = call->client();
   auto inode = client.inodes().obtain(id);
-  MutexLock lock(inode->mutex);
-  // The target never changes, but without a delegation the symlink may be gone.
-  const bool valid = inode->isCached() && client.coherence().mayCache();
-  const auto cached = valid ? inode->linkTarget : nullptr;
-  lock.unlock();
+  const auto cached = ValueView(*inode).linkTarget(client.coherence());
   if (cached) {
     client.accessTimes().read(inode);
     return answer(*cached);
@@ -324,10 +319,7 @@ void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {
                         [&client, inode, answer = std::move(answer)](Result<std::string> target) {
                           if (!target) return answer(target.error());
                           client.accessTimes().read(inode);
-                          {
-                            const MutexLock inner(inode->mutex);
-                            inode->linkTarget = client.inodes().sharedValues().share(*target);
-                          }
+                          ValueView(*inode).keepLinkTarget(*target, client.inodes().sharedValues());
                           answer(std::move(target));
                         });
 }

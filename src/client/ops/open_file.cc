@@ -10,6 +10,9 @@
 #include <utility>
 
 #include "base/task.h"
+#include "client/cache/handle_view.h"
+#include "client/cache/loss_view.h"
+#include "client/cache/read_view.h"
 #include "client/file/file_flags.h"
 #include "client/heat/read_heat.h"
 #include "client/ops/attribute_ops.h"
@@ -34,14 +37,12 @@ FileHandle countUse(const InodePtr& inode, int flags) {
                     .writing = isWriting(flags),
                     .mappable = (flags & O_ACCMODE) != O_WRONLY,
                     .executing = (flags & kOpenToExecute) != 0};
-  const MutexLock lock(inode->mutex);
-  inode->open.addUse(handle.mappable, handle.executing);
+  HandleView(*inode).addUse(handle.mappable, handle.executing);
   return handle;
 }
 
 void uncountUse(const FileHandle& handle) {
-  const MutexLock lock(handle.inode->mutex);
-  handle.inode->open.dropUse(handle.mappable, handle.executing);
+  HandleView(*handle.inode).dropUse(handle.mappable, handle.executing);
 }
 
 // For an inode that FileHandles has opened.
@@ -59,13 +60,7 @@ FileHandle finishHandle(const CallContext& call, FileHandle handle) {
 
 // A reader of one file with data on the MDT is likely to read others in the same directory.
 void hintDataOnMdt(Client& client, Inode& inode) {
-  InodeId directory;
-  {
-    const MutexLock lock(inode.mutex);
-    if (!inode.data && inode.layout && !inode.isReleased() &&
-        striping::bytesOnMdt(*inode.layout, {0, 1}) != 0)
-      directory = inode.parent;
-  }
+  const InodeId directory = ReadView(inode).parentIfDataIsOnMdt();
   if (directory != kNoInode) client.namesAhead().openedOnMdt(directory);
 }
 
@@ -116,21 +111,16 @@ Task<> runOpen(CallPtr call, InodeId id, int flags, Answer<FileHandle> answer) {
 Status takeCloseError(const CallContext& call, const FileHandle& handle, HandleUsers::Role role) {
   Inode& inode = *handle.inode;
   uint64_t& told = handle.users->toldTo(role);
-  MutexLock lock(inode.mutex);
-  const Status status = inode.losses.since(std::max(*handle.losses, told));
-  lock.unlock();
+  const Status status = LossView(inode).since(handle.losses, told);
   if (status || !call.seesResult()) return status;
-  lock.lock();
-  if (role != HandleUsers::Role::kUnknown) told = inode.losses.count();
-  inode.losses.noteTold();
+  LossView(inode).noteTold(role != HandleUsers::Role::kUnknown ? &told : nullptr);
   return status;
 }
 
 // The losses that the handle has not reported, apart from the first `ignored` of its inode.
 Status unreportedLosses(const FileHandle& handle, uint64_t ignored = 0) {
   Inode& inode = *handle.inode;
-  const MutexLock lock(inode.mutex);
-  return inode.losses.since(std::max(*handle.losses, ignored));
+  return LossView(inode).since(handle.losses, ignored);
 }
 
 Task<Status> flushForWriter(const CallContext& call, const FileHandle& handle,

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "client/base/waiter.h"
+#include "client/cache/attribute_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/file/only_once.h"
 #include "client/ops/loss_checks.h"
@@ -40,8 +41,8 @@ struct Publication {
 bool mayBeRenamedDirectory(Inodes& inodes, InodeId id) {
   const auto inode = inodes.find(id);
   if (!inode) return true;
-  const MutexLock lock(inode->mutex);
-  return inode->attributes.mode == 0 || S_ISDIR(inode->attributes.mode);
+  const uint32_t mode = AttributeView(*inode).lastKnown().mode;
+  return mode == 0 || S_ISDIR(mode);
 }
 
 // A change is in the ledger before it leaves its queue, so the order matters.

@@ -6,7 +6,10 @@
 #include <utility>
 
 #include "client/base/file_ranges.h"
+#include "client/cache/attribute_view.h"
 #include "client/cache/data_validity.h"
+#include "client/cache/layout_view.h"
+#include "client/cache/read_view.h"
 #include "client/prefetch/read_ahead_state.h"
 #include "striping/layout.h"
 
@@ -22,8 +25,7 @@ FileRange within(FileRange range, FileRange bounds) {
 
 bool isWholeFile(Inode& inode, FileRange range) {
   if (range.offsetBytes != 0) return false;
-  const MutexLock lock(inode.mutex);
-  return range.lengthBytes >= inode.present().sizeBytes;
+  return range.lengthBytes >= AttributeView(inode).present().sizeBytes;
 }
 
 }  // namespace
@@ -65,8 +67,7 @@ void ReadAhead::reportMemoryCache() {
 }
 
 std::optional<DataVersion> ReadAhead::versionOf(Inode& inode) const {
-  const MutexLock lock(inode.mutex);
-  return inode.isReleased() ? std::nullopt : cacheableVersion(inode, coherence_);
+  return ReadView(inode).prefetchableVersion(coherence_);
 }
 
 ReadAhead::File* ReadAhead::fileOf(Shard& shard, const InodePtr& inode) {
@@ -84,13 +85,7 @@ ReadAhead::File* ReadAhead::fileOf(Shard& shard, const InodePtr& inode) {
 // So far that each OST of the component has something to do.
 ReadPattern::Reach ReadAhead::reachOf(Inode& inode, FileRange range, Reader reader) const {
   const uint64_t window = windowBytes_;
-  uint64_t width = 0;
-  const MutexLock lock(inode.mutex);
-  if (auto index =
-          inode.layout ? striping::componentAt(*inode.layout, range.offsetBytes) : std::nullopt) {
-    const auto& component = inode.layout->components[*index];
-    if (component.chains.size() > 1) width = component.chains.size() * component.stripeBytes;
-  }
+  const uint64_t width = LayoutView(inode).stripeWidthAt(range.offsetBytes);
   // The kernel requests single pages after MADV_RANDOM, and when its read-ahead keeps missing.
   const bool random =
       reader == Reader::kCached && range.lengthBytes <= static_cast<uint64_t>(getpagesize());

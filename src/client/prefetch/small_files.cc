@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "client/cache/data_validity.h"
+#include "client/cache/read_view.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
@@ -12,13 +13,7 @@ namespace trainfs::client {
 // An open file is being read or written already. NamesAhead fetches data that is on the MDT.
 uint64_t SmallFiles::bytesOf(Inode& inode) const {
   if (!readAhead_.mayRead(inode.id)) return 0;
-  const MutexLock lock(inode.mutex);
-  const auto version = cacheableVersion(inode, coherence_);
-  if (!version || version->sizeBytes > SmallBuffers::kFileBytesMax || inode.open.hasHandles() ||
-      inode.unreported.any() || !S_ISREG(inode.attributes.mode) || !inode.layout ||
-      !striping::anyExists(*inode.layout))
-    return 0;
-  return version->sizeBytes;
+  return ReadView(inode).smallFileBytes(SmallBuffers::kFileBytesMax, coherence_);
 }
 
 uint64_t SmallFiles::bytesToPrefetch(InodeId file) {

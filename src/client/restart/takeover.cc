@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/base/realtime.h"
+#include "client/cache/recovery_view.h"
 #include "client/move/move_records.h"
 
 namespace trainfs::client {
@@ -31,11 +32,7 @@ void forgetMetadata(Client& client) {
 
 // The next report makes the MDS take the size from the objects, and `stat` waits for that report.
 void forgetSize(Client& client, const InodePtr& inode) {
-  {
-    const MutexLock lock(inode->mutex);
-    inode->unreported.overtakenUpTo = ++inode->unreported.changes;
-    inode->recordUnreported();
-  }
+  RecoveryView(*inode).forgetSize();
   client.inodes().noteUnreported(inode);
 }
 
@@ -45,10 +42,7 @@ void forgetSize(Client& client, const InodePtr& inode) {
 void markChanged(Client& client, const InodePtr& inode, std::function<void()> next) {
   auto marked = [&client, inode, next = std::move(next)](const Result<Outcome>& outcome) {
     if (!outcome && !isGone(outcome.errnoOrZero())) {
-      MutexLock lock(inode->mutex);
-      inode->unreported.add(inode->attributes.settings, 0, realtime());
-      inode->recordUnreported();
-      lock.unlock();
+      RecoveryView(*inode).noteModified();
       client.inodes().noteUnreported(inode);
     }
     client.inodes().forgetState(inode->id);
@@ -111,10 +105,8 @@ void Takeover::inheritChanges() {
     const bool isBuffered = record->stage == ChangeRecord::Stage::kBuffered;
     if (isBuffered && client_.files().writeBack().inherit(inode, record)) {
       record = {client_.records(), {inode->id, ChangeRecord::Stage::kInFlight}};
-    } else if (isBuffered && lost.insert(inode->id).second) {
-      const MutexLock lock(inode->mutex);
-      inode->losses.add();
-    }
+    } else if (isBuffered && lost.insert(inode->id).second)
+      RecoveryView(*inode).noteBufferLost();
     writer.changes.push_back(std::move(record));
   }
   if (!lost.empty())
@@ -156,12 +148,7 @@ Takeover::Writer& Takeover::writerOf(const InodePtr& inode) {
   writer = std::make_shared<Writer>(Writer{.inode = inode});
   client_.inodes().tellWrites(inode->id);
   client_.inodes().tellGrowth(*inode);
-  const MutexLock lock(inode->mutex);
-  writer->ticket = inode->layoutGuard.admit();
-  inode->layoutGuard.doubt();
-  inode->allocation.noteHole();
-  inode->unsynced.noteFailure(true);  // a write that has timed out can still reach its OST
-  inode->open.raiseTo(OpenState::Told::kWriting);
+  RecoveryView(*inode).inheritWriter(writer->ticket);
   return *writer;
 }
 
@@ -228,10 +215,7 @@ void Takeover::report(Client& client, const WriterPtr& writer, const Pass& pass)
   client.mds().wrote(writer->inode->id, [](const Result<bool>&) {});
   const auto finish = [&client, writer, pass](const Result<Inodes::Taken>& taken) {
     Inode& inode = *writer->inode;
-    if (taken && writer->changes.empty()) {
-      const MutexLock lock(inode.mutex);
-      inode.allocation.adopt(inode.attributes);
-    }
+    if (taken && writer->changes.empty()) RecoveryView(inode).adoptAllocation();
     if (writer->changes.empty()) return;
     markChanged(client, writer->inode, [&client, writer] {
       writer->changes.clear();

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
 #include "client/ops/data_ops.h"
 #include "fuse_client/handlers/fuse_handle.h"
 #include "fuse_client/handlers/fuse_mount.h"
@@ -108,9 +109,7 @@ void prefetchIfProgram(Client& client, const InodePtr& inode, ReadAhead::Parts s
   if (start.empty() || start.front().iov_len < SELFMAG ||
       std::memcmp(start.front().iov_base, ELFMAG, SELFMAG) != 0)
     return;
-  MutexLock lock(inode->mutex);
-  const uint64_t sizeBytes = inode->present().sizeBytes;
-  lock.unlock();
+  const uint64_t sizeBytes = AttributeView(*inode).present().sizeBytes;
   if (bytes < sizeBytes && sizeBytes <= kProgramBytesMax && inode->hints.readsAtHand == 0 &&
       !client.readAhead().isHalfFull())
     client.readAhead().fetch(inode, {{bytes, sizeBytes - bytes}});

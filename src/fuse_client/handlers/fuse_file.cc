@@ -1,4 +1,5 @@
 // FUSE handlers for open files.
+#include "client/cache/layout_view.h"
 #include "client/ops/key_access.h"
 #include "client/ops/open_file.h"
 #include "fuse_client/handlers/fuse_handle.h"
@@ -48,10 +49,7 @@ void fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
   };
   // A handle of an earlier process may not have been used yet.
   const auto inode = handle->file.inode;
-  MutexLock lock(inode->mutex);
-  const bool hasLayout = inode->layout != nullptr;
-  lock.unlock();
-  if (hasLayout) return sync(Inodes::Taken{});
+  if (LayoutView(*inode).current()) return sync(Inodes::Taken{});
   request->client().files().attributes().get(inode, std::move(sync));
 }
 

@@ -2,6 +2,9 @@
 
 #include <fcntl.h>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/handle_view.h"
+#include "client/cache/loss_view.h"
 #include "fuse_client/handlers/fuse_mount.h"
 
 namespace trainfs::client {
@@ -11,8 +14,7 @@ namespace {
 // Handles other than the new one may have read a corrupt download; see EarlyReads.
 bool hasFailedHandles(Inode& inode) {
   if (inode.failedChecks == 0) return false;
-  const MutexLock lock(inode.mutex);
-  return inode.open.handles() > 1;
+  return HandleView(inode).hasSeveralHandles();
 }
 
 // The kernel fixes the cache mode at open. docs/design/fuse.md has the table and the reasons.
@@ -103,20 +105,14 @@ void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_fil
   closeHandle(mount, file.fh);
 }
 
-// The file's size if the kernel knows a smaller one, else 0.
-uint64_t unseenSize(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  const uint64_t sizeBytes = inode.present().sizeBytes;
-  return sizeBytes > inode.shownSizeBytes ? sizeBytes : 0;
-}
-
 }  // namespace
 
 void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
                 const ops::Entry* created) {
   auto& mount = request->mount();
   // The file may have grown since the lookup, and a mapping would not ask.
-  const uint64_t sizeBytes = created == nullptr && opened.mappable ? unseenSize(*opened.inode) : 0;
+  const uint64_t sizeBytes =
+      created == nullptr && opened.mappable ? AttributeView(*opened.inode).unseenSize() : 0;
   if (sizeBytes == 0) return replyWithHandle(request, std::move(opened), file, created);
   opened.inode->shownSizeBytes = sizeBytes;
   mount.invalidator().extend(opened.inode->id, sizeBytes,
@@ -137,8 +133,7 @@ void updateHandleRecords(FuseMount& mount, bool marks) {
     if (!entry.file) return;
     const auto& handle = *entry.file;
     if (const auto grant = grants.find(record.inode); grant != 0) record.grant = grant;
-    const MutexLock lock(handle.file.inode->mutex);
-    if (marks) record.lossMark = *handle.file.losses;
+    if (marks) record.lossMark = LossView(*handle.file.inode).valueOf(handle.file.losses);
   });
 }
 
@@ -155,8 +150,7 @@ void closeHandle(FuseMount& mount, uint64_t number) {
 }
 
 uint32_t settingsOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return static_cast<uint32_t>(inode.attributes.settings);
+  return static_cast<uint32_t>(AttributeView(inode).lastKnown().settings);
 }
 
 }  // namespace trainfs::client

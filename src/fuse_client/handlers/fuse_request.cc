@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/activity/activity_meter.h"
+#include "client/cache/attribute_view.h"
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/interrupt_watch.h"
@@ -116,9 +117,9 @@ bool mayClearSetGroupId(Inodes& inodes) {
     return false;
   const auto inode = inodes.findCached(inodes.ofNode(beginning.node));
   if (!inode) return true;
-  const MutexLock lock(inode->mutex);
-  return isSetGroupIdWithoutExecute(inode->attributes.mode) ||
-         (beginning.kind == kSetattr && !inode->isCached());
+  const auto state = AttributeView(*inode).snapshot();
+  return isSetGroupIdWithoutExecute(state.attributes.mode) ||
+         (beginning.kind == kSetattr && !state.isCached);
 }
 
 // Reading the groups is slow, so they are included only where the MDS checks a change against them.

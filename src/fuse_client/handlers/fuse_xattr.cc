@@ -1,6 +1,7 @@
 // FUSE handlers for extended attributes.
 #include <sys/xattr.h>
 
+#include "client/cache/layout_view.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/key_access.h"
 #include "fuse_client/handlers/fuse_mount.h"
@@ -17,9 +18,7 @@ namespace {
 // A release recalls the file, but a restore does not. So only "no" is certain.
 bool mayBeReleased(Client& client, InodeId id) {
   const auto inode = client.inodes().obtain(id);
-  const MutexLock lock(inode->mutex);
-  return !client.coherence().mayCache() || !inode->isCached() || !inode->layout ||
-         inode->isReleased();
+  return LayoutView(*inode).mayBeReleased(client.coherence());
 }
 
 void getxattr(fuse_req_t req, fuse_ino_t id, const char* name, size_t size) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
+
 namespace trainfs::client {
 
 void InheritedSizes::add(InodeId file, uint32_t settings) {
@@ -32,9 +34,8 @@ bool InheritedSizes::mayBeTooLarge(Inode& file, Clock::time_point receivedAt) {
   if (receivedAt > endedAt_.load()) return false;
   const std::lock_guard lock(mutex_);
   const auto found = files_.find(file.id);
-  const MutexLock inodeLock(file.mutex);
-  return found != files_.end() &&
-         static_cast<uint32_t>(file.attributes.settings) != found->second.settings;
+  const auto settings = static_cast<uint32_t>(AttributeView(file).lastKnown().settings);
+  return found != files_.end() && settings != found->second.settings;
 }
 
 }  // namespace trainfs::client

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/base/realtime.h"
+#include "client/cache/attribute_view.h"
 #include "client/client.h"
 
 namespace trainfs::client {
@@ -49,9 +50,9 @@ NameLeases::Clock::duration quietByCtime(Client& client, const NameLeases& lease
   if (!inode) return {};
   const auto sinceRecall = leases.sinceRecall(directory);
   const Time now = realtime();
-  const MutexLock lock(inode->mutex);
-  if (!inode->isCached()) return {};
-  const Time changed = inode->attributes.ctime;
+  const auto cached = AttributeView(*inode).ifCached();
+  if (!cached) return {};
+  const Time changed = cached->ctime;
   const int64_t seconds = std::clamp(changed.seconds, now.seconds - kSecondsMax, now.seconds + 1);
   const auto sinceChange = std::chrono::seconds(now.seconds - seconds) +
                            std::chrono::nanoseconds(int64_t{now.nanoseconds} - changed.nanoseconds);

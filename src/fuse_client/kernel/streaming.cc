@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/cache/read_view.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
@@ -49,9 +50,7 @@ void Streaming::noteRead(KernelHandle& handle, size_t bytes) {
 }
 
 InodeId Streaming::wantPages(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  inode.hints.wantsPages = true;
-  return inode.parent;
+  return ReadView(inode).markWantsPages();
 }
 
 }  // namespace trainfs::client

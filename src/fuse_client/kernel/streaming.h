@@ -9,6 +9,7 @@
 #include <atomic>
 
 #include "client/cache/inodes.h"
+#include "client/cache/read_view.h"
 #include "client/oss/data_client.h"
 #include "fuse_client/kernel/kernel_handle.h"
 #include "fuse_client/mount/mount_options.h"
@@ -37,8 +38,7 @@ class Streaming {
   // other processes.
   void noteMapped(Inode& file) { wantPages(file); }
   static bool wantsPages(Inode& file) {
-    const MutexLock lock(file.mutex);
-    return file.hints.wantsPages;
+    return ReadView(file).wantsPages();
   }
 
  private:

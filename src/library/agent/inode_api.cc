@@ -7,6 +7,7 @@
 #include <span>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/namespace_ops.h"
 #include "library/agent/trainfs_agent.h"
@@ -43,8 +44,7 @@ Task<Result<FilePtr>> openByNumber(Call& call, InodeId inode, int flags) {
     co_return writable.error();
   auto file = co_await openInode(call, inode, flags);
   if (!file) co_return file;
-  const MutexLock lock((*file)->inode()->mutex);
-  const uint32_t mode = (*file)->inode()->attributes.mode;
+  const uint32_t mode = client::AttributeView(*(*file)->inode()).lastKnown().mode;
   // A recall may have overtaken the reply, which leaves the mode unknown.
   if (mode == 0 || S_ISREG(mode) || S_ISDIR(mode)) co_return file;
   co_return Errno(S_ISLNK(mode) ? ELOOP : ENXIO);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "client/cache/attribute_view.h"
 #include "library/base/process.h"
 #include "library/ops/paths.h"
 
@@ -70,8 +71,7 @@ Task<Result<size_t>> Batch::perform(BatchedRead& read) {
     done += *bytes;
     if (*bytes < part.size()) break;
   }
-  const MutexLock lock(file->inode()->mutex);
-  read.fileBytes = file->inode()->present().sizeBytes;
+  read.fileBytes = client::AttributeView(*file->inode()).present().sizeBytes;
   co_return done;
 }
 

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "client/activity/activity_meter.h"
+#include "client/cache/attribute_view.h"
 #include "client/ops/data_ops.h"
 #include "client/ops/key_access.h"
 #include "library/ops/attributes.h"
@@ -130,8 +131,7 @@ Task<Result<size_t>> readOnce(Call& call, const OpenedFile& file, FileRead read)
       .kind = CallEvent::Kind::kRead, .file = file.inode()->id, .offsetBytes = read.offsetBytes};
   {
     // A limit must not charge for the part of a buffer that lies beyond the end.
-    const MutexLock lock(file.inode()->mutex);
-    const uint64_t size = file.inode()->present().sizeBytes;
+    const uint64_t size = client::AttributeView(*file.inode()).present().sizeBytes;
     event.bytes = std::min(read.buffer.size(), size - std::min(size, read.offsetBytes));
   }
   if (const auto admitted = co_await call.admit(event); !admitted) co_return admitted.error();

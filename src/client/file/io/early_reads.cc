@@ -4,6 +4,9 @@
 
 #include <utility>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/handle_view.h"
+#include "client/cache/layout_view.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client {
@@ -14,36 +17,8 @@ uint64_t checksumOfRead(std::span<const std::byte> data) {
   return XXH3_64bits(data.data(), data.size());
 }
 
-bool hasOpenHandles(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.open.hasHandles();
-}
-
-bool hasOpenWriters(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.open.hasWriters();
-}
-
-void failHandlesOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  inode.failedCheck = {inode.records, {inode.id, kNoInode}};
-  ++inode.failedChecks;
-}
-
-// The unnamed file whose objects a restore has given to the file, until those are changed or moved.
-InodeId committedFillOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.layout ? inode.layout->source : kNoInode;
-}
-
 Time presentMtimeOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.present().mtime;
-}
-
-void forgetArrived(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  inode.arrived = nullptr;
+  return AttributeView(inode).present().mtime;
 }
 
 }  // namespace
@@ -71,9 +46,10 @@ void EarlyReads::read(const Read& read, Answer<Done> answer) {
                           read.arrived->layout->source,
                           checksumOfRead(read.into)};
       // In this order: a new writer either shows here, or finds the unchecked read.
-      if (noteServed(read.inode, served) && !hasOpenWriters(*read.inode)) return answer(status);
+      if (noteServed(read.inode, served) && !HandleView(*read.inode).hasWriters())
+        return answer(status);
     }
-    forgetArrived(*read.inode);  // the unnamed file has probably gone with its agent
+    LayoutView(*read.inode).forgetArrived();  // the unnamed file has probably gone with its agent
     if (read.transfer) read.transfer->rewind();
     answer(Errno(kFileIsReleased));
   };
@@ -107,7 +83,7 @@ std::vector<InodeId> EarlyReads::inherit() {
     if (!io_.inodes.isOpen(record->inode)) continue;
     const auto inode = io_.inodes.obtain(record->inode);
     if (record->fill == kNoInode || !noteServed(inode, {.fill = record->fill}))
-      failHandlesOf(*inode);
+      HandleView(*inode).failAll();
   }
   return unchecked;
 }
@@ -118,7 +94,7 @@ void EarlyReads::watch(const FilePtr& file) {
     file->isChecking = false;
   }
   restores_.watch(
-      file->inode, [file] { return !hasOpenHandles(*file->inode); },
+      file->inode, [file] { return !HandleView(*file->inode).hasHandles(); },
       [this, file](Status restored) { onRestored(file, restored); });
 }
 
@@ -132,7 +108,7 @@ void EarlyReads::onRestored(const FilePtr& file, Status restored) {
   if (restored.error() != Errno(EINTR)) return fail(file, "its restore has failed");
   // No handle is left to fail, unless a new one reads the pages before they are gone.
   dropPages_(file->inode->id, [this, file] {
-    if (!hasOpenHandles(*file->inode)) return end(file);
+    if (!HandleView(*file->inode).hasHandles()) return end(file);
     watch(file);
   });
 }
@@ -140,7 +116,7 @@ void EarlyReads::onRestored(const FilePtr& file, Status restored) {
 // An agent commits only what it has verified. Bytes from an attempt that was not committed have to
 // equal the file's.
 void EarlyReads::compareFrom(const FilePtr& file, size_t index) {
-  const InodeId committed = committedFillOf(*file->inode);
+  const InodeId committed = LayoutView(*file->inode).committedFill();
   while (index < file->served.size() && file->served[index].fill == committed) ++index;
   if (index == file->served.size()) return end(file);
   const Served served = file->served[index];
@@ -154,7 +130,7 @@ void EarlyReads::compareFrom(const FilePtr& file, size_t index) {
     if (*bytes == buffer->size() && checksumOfRead(*buffer) == served.checksum) {
       // A local read completes on this stack.
       io_.alarms.after({}, [=, this] { compareFrom(file, index + 1); });
-    } else if (committedFillOf(*file->inode) == kNoInode &&
+    } else if (LayoutView(*file->inode).committedFill() == kNoInode &&
                presentMtimeOf(*file->inode) != file->mtime) {
       // The file was rewritten under its readers, which is no error.
       dropPages_(file->inode->id, [this, file] { end(file); });
@@ -172,13 +148,13 @@ void EarlyReads::fail(const FilePtr& file, const char* reason) {
       "fail with EIO",
       file->inode->id.value, reason);
   dropPages_(file->inode->id, [this, file] {
-    failHandlesOf(*file->inode);
+    HandleView(*file->inode).failAll();
     end(file);
   });
 }
 
 void EarlyReads::end(const FilePtr& file) {
-  forgetArrived(*file->inode);
+  LayoutView(*file->inode).forgetArrived();
   const MutexLock lock(mutex_);
   files_.erase(file->inode.get());
   unchecked_ -= file->served.size();

@@ -2,6 +2,9 @@
 
 #include <sys/stat.h>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/report_view.h"
+
 namespace trainfs::client {
 namespace {
 
@@ -23,12 +26,10 @@ void FileAttributes::getForStat(InodePtr inode, Answer<Inodes::Taken> answer) {
   getOrEstimate(inode, [inode, answer = std::move(answer)](Result<Inodes::Taken> taken) {
     if (!isGone(taken.errnoOrZero())) return answer(taken);
     Inodes::Taken last;
-    {
-      const MutexLock lock(inode->mutex);
-      // An open file that is gone was lost, with what was written into it.
-      bool lost = S_ISREG(inode->attributes.mode) && inode->open.hasHandles();
-      if (!lost) last.attributes = inode->attributes;
-    }
+    const auto state = AttributeView(*inode).snapshot();
+    // An open file that is gone was lost, with what was written into it.
+    const bool lost = S_ISREG(state.attributes.mode) && state.hasHandles;
+    if (!lost) last.attributes = state.attributes;
     if (last.attributes.mode == 0) return answer(taken);
     last.attributes.links = 0;
     answer(last);
@@ -63,12 +64,9 @@ void FileAttributes::ask(const InodePtr& inode, bool mayEstimate, uint32_t repor
   auto replied = [=, this, answer = std::move(answer)](Result<Node> node) {
     if (!node) return answer(node.error());
     auto taken = io_.inodes.take(*inode, *node, askedAt);
-    bool again;
-    {
-      const MutexLock lock(inode->mutex);
-      again = reportsLeft != 0 && inode->overtaken();
-      taken.estimated |= skipsReport && inode->overtaken();
-    }
+    const bool isOvertaken = ReportView(*inode).isOvertaken();
+    const bool again = reportsLeft != 0 && isOvertaken;
+    taken.estimated |= skipsReport && isOvertaken;
     if (again) return ask(inode, mayEstimate, reportsLeft, answer);
     answer(taken);
   };

@@ -2,6 +2,7 @@
 // comes at once if the cached attributes are valid. Thread-safe.
 #pragma once
 
+#include "client/cache/attribute_view.h"
 #include "client/file/io/file_reports.h"
 
 namespace trainfs::client {
@@ -16,10 +17,7 @@ class FileAttributes {
         [this, inode](auto done) { get(inode, std::move(done)); });
   }
   // True: get() would answer from the cache.
-  bool areValid(Inode& inode) const {
-    const MutexLock lock(inode.mutex);
-    return inode.hasValidSize() && io_.coherence.mayCache();
-  }
+  bool areValid(Inode& inode) const { return AttributeView(inode).hasValidSize(io_.coherence); }
   // Does not wait for an OST that is down: the result may be `estimated`.
   void getOrEstimate(InodePtr inode, Answer<Inodes::Taken> answer);
   // The same, but a removed inode has its last attributes, with no links. The MDS does not know

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cache/read_view.h"
+#include "client/cache/resize_view.h"
 #include "client/dirops/async_dirops.h"
 #include "striping/layout.h"
 
@@ -14,55 +16,11 @@ constexpr uint32_t kCutsMax = 128;
 
 // Sets Inode::truncating until the answer. The caller has exclusive access.
 Answer<Inodes::Taken> whileTruncating(const InodePtr& inode, Answer<Inodes::Taken> answer) {
-  const MutexLock lock(inode->mutex);
-  inode->truncating = true;
+  ResizeView(*inode).beginTruncation();
   return [inode, answer = std::move(answer)](Result<Inodes::Taken> taken) {
-    {
-      const MutexLock again(inode->mutex);
-      inode->truncating = false;
-      if (!taken) inode->known = false;  // a part of it may have happened
-    }
+    ResizeView(*inode).endTruncation(taken.ok());
     answer(taken);
   };
-}
-
-bool isSharedUpTo(Inode& inode, uint64_t sizeBytes) {
-  const MutexLock lock(inode.mutex);
-  return inode.layout && inode.layout->isShared() && sizeBytes <= inode.present().sizeBytes;
-}
-
-bool hasUnsettledTruncation(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.cutUnknown;
-}
-
-struct PunchPlan {
-  std::vector<ObjectExtent> extents;
-  bool isShared = false;
-};
-
-// Sets `ticket`, which must be null.
-Result<PunchPlan> planPunch(Inode& inode, FileRange range, LayoutGuard::Ticket& ticket) {
-  const MutexLock lock(inode.mutex);
-  ticket = inode.layoutGuard.admit();
-  const uint64_t size = inode.present().sizeBytes;
-  inode.allocation.noteHole();
-  if (!inode.layout) return Errno(EIO);
-  if (inode.isReleased()) return Errno(kFileIsReleased);
-  PunchPlan plan;
-  if (range.offsetBytes >= size) return plan;
-  range.lengthBytes = std::min(range.lengthBytes, roundUpToAllocation(size) - range.offsetBytes);
-  plan.extents = striping::objectRanges(inode.id, *inode.layout, range, true);
-  plan.isShared = inode.layout->isShared() && !plan.extents.empty();
-  return plan;
-}
-
-void notePunched(Inode& inode, const std::vector<ObjectExtent>& extents,
-                 const Result<Verifiers>& verifiers) {
-  const MutexLock lock(inode.mutex);
-  if (!verifiers) return inode.unsynced.noteFailure();
-  for (size_t i = 0; i < extents.size(); ++i)
-    inode.noteUnsynced({extents[i].object, extents[i].chain}, (*verifiers)[i]);
 }
 
 }  // namespace
@@ -119,27 +77,15 @@ void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identi
         cuts_ -= cuts;
         if (outcome.errnoOrZero() == kObjectsAreShared || outcome.errnoOrZero() == kFileIsReleased)
           return answer(outcome.error());
-        if (!outcome) {
-          const MutexLock lock(inode->mutex);
-          inode->cutUnknown |= (op.mask & kCutObjects) != 0;
-        }
+        if (!outcome) ResizeView(*inode).noteFailed(op);
         if (!outcome) return answer(outcome.error());
         if (!outcome->node) return answer(Errno(ESTALE));
         if (op.mask & (kSetSizeOrMtime | kGrowSize)) {
           // The MDS's values count from here on. Only the new objects remain to be reported.
-          const MutexLock lock(inode->mutex);
-          if (op.mask & kSetSizeOrMtime)
-            inode->unreported.noteSet(op.mask & kSetSize, outcome->node->attributes.settings);
-          else  // growth is not counted, so a higher count is another client's
-            inode->unreported.mtime = {};
-          if (op.mask & (kSetSize | kGrowSize)) inode->unsynced.noteResized();
-          if ((op.mask & kSetSize) && op.sizeBytes == 0 && !io_.inodes.lossLedger().isEmpty())
-            io_.inodes.lossLedger().noteEmptied(inode->id);
+          ResizeView(*inode).noteSet(op, outcome->node->attributes.settings,
+                                     io_.inodes.lossLedger());
         }
-        if (op.mask & (kSetAtime | kSetAtimeNow)) {
-          const MutexLock lock(inode->mutex);
-          inode->lastRead.at.reset();
-        }
+        if (op.mask & (kSetAtime | kSetAtimeNow)) ReadView(*inode).forgetAccessTime();
         answer(io_.inodes.takeChange(*inode, *outcome->node, askedAt));
       });
 }
@@ -147,23 +93,7 @@ void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identi
 // Objects that reach beyond the new size are truncated first. Growing truncates nothing, unless a
 // failed write may have left bytes beyond the present end.
 void FileChanges::cutIfNeeded(Inode& inode, SetAttrOp& op) {
-  const MutexLock lock(inode.mutex);
-  uint64_t present = inode.present().sizeBytes;
-  inode.allocation.noteSeek(op.sizeBytes, present);
-  if (!inode.layout || (op.sizeBytes >= present && !inode.unsynced.hasStrayBytes())) return;
-  if ((op.mask & kGrowSize) && op.sizeBytes < present) return;  // another client has extended it
-  op.keepBytes = std::min(op.sizeBytes, present);
-  bool alone = io_.coherence.mayCache() && inode.isLent() && !inode.unsynced.hasStrayBytes();
-  auto objects = striping::objectsOf(inode.id, *inode.layout, alone);
-  auto reachesBeyond = [&](const striping::PlacedObject& placed) {
-    auto size = [&](uint64_t fileBytes) {
-      return striping::objectSize(*inode.layout, placed.object.component, placed.object.stripe,
-                                  fileBytes);
-    };
-    return !alone || size(op.keepBytes) < size(present);
-  };
-  // A released file may have been restored since.
-  if (inode.isReleased() || std::ranges::any_of(objects, reachesBeyond)) op.mask |= kCutObjects;
+  ResizeView(inode).planCut(op, io_.coherence);
 }
 
 void FileChanges::punch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer) {
@@ -176,7 +106,7 @@ Task<> FileChanges::servePunch(InodePtr inode, FileRange range, bool extend, Ans
   if (const auto taken = co_await attributes_.get(inode); !taken) co_return answer(taken.error());
   Status status = Done{};
   if (extend) status = co_await extendNow(inode, range.endBytes());
-  while (status && hasUnsettledTruncation(*inode))
+  while (status && ResizeView(*inode).hasUnsettledTruncation())
     status = co_await writes_.settleTruncation(inode);
   if (status) status = co_await writes_.zeroOnMdt(inode, range);
   if (status) status = co_await punchObjects(inode, range);
@@ -189,7 +119,7 @@ Task<Status> FileChanges::punchObjects(const InodePtr& inode, FileRange range) {
   for (;;) {
     const auto evicted = layouts_.evicted(inode->id.birthMdt());
     LayoutGuard::Ticket ticket;
-    const auto plan = planPunch(*inode, range, ticket);
+    const auto plan = ResizeView(*inode).planPunch(range, ticket);
     if (!plan) co_return plan.error();
     if (!ticket) {
       if (const Status known = co_await layouts_.confirmLayout(inode); !known) co_return known;
@@ -206,7 +136,7 @@ Task<Status> FileChanges::punchObjects(const InodePtr& inode, FileRange range) {
       verifiers = co_await awaitCallback<Result<Verifiers>>(
           [&](auto done) { io_.data.punchUnless(evicted, plan->extents, std::move(done)); });
     }
-    notePunched(*inode, plan->extents, verifiers);
+    ResizeView(*inode).notePunched(plan->extents, verifiers);
     if (verifiers) {
       writes_.noteModified(inode);
       co_return Done{};
@@ -227,7 +157,7 @@ Task<> FileChanges::serveExtend(InodePtr inode, uint64_t sizeBytes, Answer<Done>
   if (const auto taken = co_await attributes_.get(inode); !taken) co_return answer(taken.error());
   if (seemsReleased(*inode)) co_return answer(Errno(kFileIsReleased));
   // The report of a new mtime counts as a write, and would make a bucket's clean file dirty.
-  if (isSharedUpTo(*inode, sizeBytes)) co_return answer(Done{});
+  if (ResizeView(*inode).isSharedUpTo(sizeBytes)) co_return answer(Done{});
   const Status status = co_await extendNow(inode, sizeBytes);
   if (status) writes_.noteModified(inode);  // as local file systems do, also if it was long enough
   answer(status);
@@ -236,11 +166,7 @@ Task<> FileChanges::serveExtend(InodePtr inode, uint64_t sizeBytes, Answer<Done>
 // No object records the new size, so the MDS must know it before the caller does. It needs
 // exclusive access.
 Task<Status> FileChanges::extendNow(const InodePtr& inode, uint64_t sizeBytes) {
-  {
-    const MutexLock lock(inode->mutex);
-    if (sizeBytes <= inode->present().sizeBytes) co_return Done{};
-    inode->allocation.noteHole();
-  }
+  if (!ResizeView(*inode).beginExtension(sizeBytes)) co_return Done{};
   const Access syncing = co_await inode->syncs->exclusive();
   co_await io_.writeBack.flush(inode);
   const SetAttrOp op{.inode = inode->id, .mask = kGrowSize, .sizeBytes = sizeBytes};

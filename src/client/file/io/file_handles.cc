@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "client/cache/open_view.h"
+#include "client/cache/report_view.h"
 #include "client/dirops/async_dirops.h"
 
 namespace trainfs::client {
@@ -24,8 +26,7 @@ Task<> FileHandles::runOpen(InodePtr inode, bool writing, Answer<Done> answer) {
 // After the handle is there: either this open sees a removal, or the removal sees it.
 bool FileHandles::mayOpenWithoutRequest(Inode& inode) const {
   if (removals_ != 0) return false;
-  const MutexLock lock(inode.mutex);
-  return !inode.open.isReleasing() && io_.coherence.mayCache() && (!inode.known || inode.kept);
+  return OpenView(inode).mayOpenWithoutRequest(io_.coherence);
 }
 
 // A reader with a delegation sends no request. The MDS learns of the open when it recalls.
@@ -68,22 +69,14 @@ Task<Status> FileHandles::openInTurn(const InodePtr& inode, bool writing, Access
 }
 
 Task<Status> FileHandles::openAtMds(Inode& inode, bool writing) {
-  OpenFile file{inode.id, writing};
-  {
-    const MutexLock lock(inode.mutex);
-    file.executing = !writing && inode.open.isExecuting();
-    if (writing && inode.open.told() == OpenState::Told::kMarked && inode.isLent() &&
-        io_.coherence.mayCache())
-      co_return Done{};
-  }
+  const auto request = OpenView(inode).openRequest(writing, io_.coherence);
+  if (!request) co_return Done{};
+  const OpenFile file = *request;
   const Instant askedAt = io_.inodes.now();
   const auto node =
       co_await awaitCallback<Result<Node>>([&](auto done) { io_.mds.open(file, std::move(done)); });
   if (node.errnoOrZero() == EINPROGRESS) co_return node.error();  // it was not recorded
-  {
-    const MutexLock lock(inode.mutex);
-    inode.open.raiseTo(writing ? OpenState::Told::kWriting : OpenState::Told::kOpen);
-  }
+  OpenView(inode).noteOpenSent(writing);
   if (!node) co_return node.error();
   noteOpened(inode, writing, *node, askedAt);
   co_return Done{};
@@ -123,26 +116,16 @@ Task<> FileHandles::closeWriter(InodePtr inode) {
 
 // The last report may not be queued yet. It must come first, because it needs the open state.
 void FileHandles::releaseInTurn(const InodePtr& inode) {
-  {
-    const MutexLock lock(inode->mutex);
-    if (!inode->open.needsRelease()) return;
-  }
+  if (!OpenView(*inode).needsRelease()) return;
   spawn(reportAndRelease(inode));
 }
 
 Task<> FileHandles::reportAndRelease(InodePtr inode) {
   const Access access = co_await inode->access->exclusive();
   if (staysOpenForLateChanges(inode)) co_return;
-  bool report;
-  {
-    const MutexLock lock(inode->mutex);
-    if (inode->open.hasWriters()) co_return;  // opened again meanwhile
-    // With nothing to report, the release ends the writing, but it waits for the readers. Each
-    // fsync has reported the size. Only this report has the allocated bytes of a sparse file.
-    report = inode->unreported.any() || (inode->open.told() >= OpenState::Told::kWriting &&
-                                         (inode->open.hasHandles() || inode->isUnmeasured()));
-  }
-  if (!report) co_return co_await releaseIfClosed(*inode);
+  const auto step = OpenView(*inode).nextCloseStep();
+  if (step == CloseStep::kNone) co_return;
+  if (step == CloseStep::kRelease) co_return co_await releaseIfClosed(*inode);
 
   const auto measured = co_await awaitCallback<Measured>(
       [this, inode](auto done) { reports_.measure(inode, std::move(done)); });
@@ -151,11 +134,7 @@ Task<> FileHandles::reportAndRelease(InodePtr inode) {
   const Status reported = co_await awaitCallback<Status>([this, inode, measured](auto done) {
     reports_.send(inode, false, measured, MdsClient::Urgency::kOrdinary, std::move(done));
   });
-  if (!reported) {
-    const MutexLock lock(inode->mutex);
-    // An fsync may have reported the changes while this waited.
-    if (inode->unreported.any()) inode->losses.addForHandles();
-  }
+  if (!reported) ReportView(*inode).noteLastReportFailed();
   co_await releaseIfClosed(*inode, std::move(syncAccess));
 }
 
@@ -182,11 +161,7 @@ bool FileHandles::staysOpenForLateChanges(const InodePtr& inode) {
 }
 
 void FileHandles::noteUnlinked(const InodePtr& inode) {
-  {
-    const MutexLock lock(inode->mutex);
-    if (inode->attributes.links != 0) return;
-    inode->open.setOrphan(true);
-  }
+  if (!OpenView(*inode).markOrphanIfUnlinked()) return;
   releaseInTurn(inode);  // it may have been closed while the unlink was in flight
 }
 
@@ -218,8 +193,7 @@ Task<> FileHandles::releaseIfClosed(Inode& inode, Access syncAccess) {
   // The MDS now removes an unlinked file without a recall. A process that has looked it up may
   // still be about to open it.
   if (Inodes::isUnlinked(inode)) io_.inodes.forgetRemoved(inode.id);
-  const MutexLock lock(inode.mutex);
-  inode.open.endRelease();
+  OpenView(inode).endRelease();
 }
 
 }  // namespace trainfs::client

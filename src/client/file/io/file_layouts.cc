@@ -1,13 +1,12 @@
 #include "client/file/io/file_layouts.h"
 
+#include "client/cache/layout_view.h"
 #include "client/file/layout_calls.h"
 
 namespace trainfs::client {
 
 void FileLayouts::confirmLayout(const InodePtr& inode, Answer<Done> next) {
-  MutexLock lock(inode->mutex);
-  const uint64_t doubts = inode->layoutGuard.doubts();
-  lock.unlock();
+  const uint64_t doubts = LayoutView(*inode).doubts();
   currentLayout(io_.mds, inode->id, [inode, doubts, next = std::move(next)](Result<Node> node) {
     // An MDS that does not know the call cannot change layouts either.
     if (!node && node.error() != Errno(EOPNOTSUPP))
@@ -21,18 +20,14 @@ void FileLayouts::confirmLayout(const InodePtr& inode, Answer<Done> next) {
 void FileLayouts::doubtLayouts(uint16_t mdt) {
   for (const auto& inode : io_.inodes.all()) {
     if (inode->id.birthMdt() != mdt) continue;
-    const MutexLock lock(inode->mutex);
-    inode->layoutGuard.doubt();
+    LayoutView(*inode).doubt();
   }
   io_.writeBack.lose(mdt);
 }
 
 Task<Result<bool>> FileLayouts::checkMoved(const InodePtr& inode, const Layout& layout,
                                            bool hasFailed) {
-  const auto hasMoved = [&] {
-    const MutexLock lock(inode->mutex);
-    return inode->layout && inode->layout->generation > layout.generation;
-  };
+  const auto hasMoved = [&] { return LayoutView(*inode).isNewerThan(layout); };
   const auto taken = co_await awaitCallback<Result<Inodes::Taken>>(
       [this, inode](auto done) { attributes_.getOrEstimate(inode, std::move(done)); });
   if (!taken) co_return taken.error();

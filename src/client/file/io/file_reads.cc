@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "client/cache/data_validity.h"
+#include "client/cache/read_view.h"
 #include "client/file/read_batch.h"
 #include "striping/layout.h"
 #include "striping/seek.h"
@@ -19,25 +20,6 @@ bool mayMeanMoved(Errno error) {
 
 std::string_view partOf(std::string_view data, FileRange range) {
   return data.substr(std::min<size_t>(range.offsetBytes, data.size()), range.lengthBytes);
-}
-
-struct SizeAndLayout {
-  uint64_t sizeBytes;
-  std::shared_ptr<const Layout> layout;
-};
-
-SizeAndLayout sizeAndLayoutOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return {inode.present().sizeBytes, inode.layout};
-}
-
-// Data that came with the lookup is returned once: the kernel has it afterwards.
-std::shared_ptr<const std::string> takeLookupData(Inode& inode, Coherence& coherence,
-                                                  FileRange range) {
-  const MutexLock lock(inode.mutex);
-  auto data = cacheableVersion(inode, coherence) ? inode.data : nullptr;
-  if (data && range.endBytes() >= data->size()) inode.data.reset();
-  return data;
 }
 
 // It also counts the reads in a row that needed no other thread: read-ahead cannot speed those up.
@@ -82,13 +64,13 @@ Task<Result<size_t>> FileReads::readNow(Request& read) {
   const InodePtr& inode = read.inode;
   const uint64_t offset = read.offsetBytes;
   for (;;) {
-    auto [size, layout] = sizeAndLayoutOf(*inode);
+    auto [size, layout] = ReadView(*inode).sizeAndLayout();
     if (!layout) co_return Errno(EIO);
     if (offset >= size) co_return size_t{0};
     read.into = read.into.first(std::min<uint64_t>(read.into.size(), size - offset));
 
     co_await io_.writeBack.flush(inode);
-    layout = sizeAndLayoutOf(*inode).layout;  // the flush may have created objects
+    layout = ReadView(*inode).sizeAndLayout().layout;  // the flush may have created objects
     if (!layout) co_return Errno(EIO);
     if (layout->released) co_return Errno(kFileIsReleased);
 
@@ -115,7 +97,7 @@ Task<Result<size_t>> FileReads::readNow(Request& read) {
 
 Task<Status> FileReads::readOnMdt(const Request& read, size_t bytes) {
   const FileRange range{read.offsetBytes, bytes};
-  const auto cached = takeLookupData(*read.inode, io_.coherence, range);
+  const auto cached = ReadView(*read.inode).takeLookupData(io_.coherence, range);
   Result<std::string> fetched = std::string();
   if (!cached) {
     fetched = co_await awaitCallback<Result<std::string>>(
@@ -201,7 +183,7 @@ Task<> FileReads::serveSeek(InodePtr inode, uint64_t offset, Sought sought,
 
 Task<Result<uint64_t>> FileReads::seekNow(const InodePtr& inode, uint64_t offset, Sought sought) {
   for (;;) {
-    const auto [size, layout] = sizeAndLayoutOf(*inode);
+    const auto [size, layout] = ReadView(*inode).sizeAndLayout();
     if (!layout) co_return Errno(EIO);
     if (offset >= size) co_return Errno(ENXIO);
     const bool alone = layout->isShared() || io_.isAlone(inode);

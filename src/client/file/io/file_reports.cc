@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
+#include "client/cache/open_view.h"
+#include "client/cache/report_view.h"
+#include "client/cache/write_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/file/only_once.h"
 #include "striping/layout.h"
@@ -18,15 +22,10 @@ constexpr size_t kReportsAtOnce = 1024;
 // A request of the MDS to be notified of writes or growth, as it was when the call was sent.
 class Subscription {
  public:
-  Subscription(InodePtr inode, OpenState::Event event) : inode_(std::move(inode)), event_(event) {
-    const MutexLock lock(inode_->mutex);
-    since_ = inode_->open.since(event_);
-  }
+  Subscription(InodePtr inode, OpenState::Event event)
+      : inode_(std::move(inode)), event_(event), since_(OpenView(*inode_).subscribedAt(event)) {}
   bool isActive() const { return since_ != 0; }
-  void end() const {
-    const MutexLock lock(inode_->mutex);
-    inode_->open.unsubscribe(event_, since_);
-  }
+  void end() const { OpenView(*inode_).unsubscribe(event_, since_); }
 
  private:
   InodePtr inode_;
@@ -34,34 +33,15 @@ class Subscription {
   Instant since_;
 };
 
-// Buffered writes that the report covers may have created objects since it was drawn up.
-void addCreatedObjects(Inode& inode, ReportOp& report) {
-  const MutexLock lock(inode.mutex);
-  if (!inode.layout || inode.layout->generation != report.generation) return;
-  for (const auto& object : inode.unreported.exists)
-    if (std::ranges::count(report.exists, object) == 0) report.exists.push_back(object);
-}
-
 }  // namespace
 
 void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measured,
                        MdsClient::Urgency urgency, Answer<Done> answer) {
   ReportOp op;
-  uint64_t upTo, taken;
-  bool marked, hadChanges;
-  Misplaced lost;  // buffered writes were lost with a session, so the size is wrong
-  {
-    const MutexLock lock(inode->mutex);
-    marked = inode->open.told() == OpenState::Told::kMarked;
-    if (!stillWriting) inode->open.lowerTo(OpenState::Told::kWriting);
-    op = inode->report();
-    if (!inode->held.empty()) lost = inode->held.front().lost;
-    upTo = inode->unreported.changes;
-    hadChanges = inode->unreported.any();
-    taken = inode->taken.bytes;
-  }
+  ReportBasis basis = ReportView(*inode).beginReport(stillWriting, op);
+  const Misplaced lost = std::move(basis.lost);
   if (measured.usedBytes != 0) op.usedBytes = measured.usedBytes;
-  if (op.usedBytes == 0) taken = 0;  // the MDS does not learn of it
+  if (op.usedBytes == 0) basis.takenBytes = 0;  // the MDS does not learn of it
   op.stillWriting = stillWriting;
   auto reported = [=, this, askedAt = io_.inodes.now(),
                    answer = std::move(answer)](Result<Outcome> outcome) {
@@ -77,11 +57,12 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
       // told the size.
       // But that writer may be a new open, after the mark has ended in order: the last report can
       // overtake an urgent one, and a resumption omits a closed file that has nothing to report.
-      const bool isCovered = inode->unreported.reported >= upTo && (hadChanges || !stillWriting);
+      const bool isCovered =
+          inode->unreported.reported >= basis.upTo && (basis.hadChanges || !stillWriting);
       const bool wasOvertaken = stillWriting && inode->open.told() != OpenState::Told::kMarked;
-      unknown = gone && marked && inode->open.hasWriters() && !isCovered && !wasOvertaken;
+      unknown = gone && basis.marked && inode->open.hasWriters() && !isCovered && !wasOvertaken;
       if (unknown) inode->losses.add();
-      inode->unreported.noteReported(upTo);
+      inode->unreported.noteReported(basis.upTo);
       inode->recordUnreported();
       if (outcome && outcome->node) {
         // takeChange() has ignored this reply, which may come from a leader whose clock is behind.
@@ -89,7 +70,7 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
         // It does not count where others have set the size meanwhile.
         if (outcome->node->attributes.usedBytes == measured.usedBytes)
           inode->allocation.noteMeasured(measured.changes);
-        noteRoom(*inode, outcome->node->room, taken);
+        noteRoom(*inode, outcome->node->room, basis.takenBytes);
       }
       // Not earlier: a restarted MDS must learn of every writer whose last report it may lack.
       if (!stillWriting) inode->open.lowerTo(OpenState::Told::kOpen);
@@ -102,7 +83,7 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
   io_.writeBack.flush(inode,
                       [=, this, op = std::move(op), reported = std::move(reported)]() mutable {
                         if (lost && *lost) return reported(Errno(EIO));
-                        addCreatedObjects(*inode, op);
+                        ReportView(*inode).addCreatedObjects(op);
                         io_.mds.execute({}, std::move(op), std::move(reported), urgency);
                       });
 }
@@ -123,20 +104,9 @@ void FileReports::reportWithUse(const InodePtr& inode, bool always, Answer<Done>
 }
 
 void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> next) {
-  bool isSparse = false;
-  Measured measured;
-  {
-    const MutexLock lock(inode->mutex);
-    measured.changes = inode->unreported.changes;
-    if (inode->allocation.isDense() || !inode->layout || inode->isReleased()) {
-      measured.usedBytes = roundUpToAllocation(inode->present().sizeBytes);
-    } else {
-      auto onMdt = striping::bytesOnMdt(*inode->layout, {0, inode->present().sizeBytes});
-      measured.usedBytes = roundUpToAllocation(onMdt);
-      isSparse = true;
-    }
-  }
-  if (!isSparse) return next(measured);
+  const LocalUse local = ReportView(*inode).measureLocally();
+  const Measured measured = local.measured;
+  if (!local.isSparse) return next(measured);
   auto asked = [measured, next](Result<std::vector<ObjectFigures>> figures) {
     // One that is missing may belong to a layout that has just been replaced.
     if (!figures || !std::ranges::all_of(*figures, &ObjectFigures::exists)) return next({});
@@ -156,16 +126,11 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
 }
 
 bool FileReports::takeRoom(Inode& inode, FileRange range) {
-  const MutexLock lock(inode.mutex);
-  return rooms_.take(inode.taken, QuotaRooms::ownersOf(inode.attributes),
-                     inode.allocation.neededBy(range, inode.present().sizeBytes));
+  return WriteView(inode).takeRoom(range, rooms_);
 }
 
 void FileReports::reportForRoom(const InodePtr& inode, Answer<Done> answer) {
-  auto ownersOf = [](Inode& file) {
-    const MutexLock lock(file.mutex);
-    return QuotaRooms::ownersOf(file.attributes);
-  };
+  auto ownersOf = [](Inode& file) { return QuotaRooms::ownersOf(AttributeView(file).lastKnown()); };
   auto others = io_.inodes.unreported();
   std::erase_if(others, [&, owners = ownersOf(*inode)](const InodePtr& other) {
     return other == inode || ownersOf(*other) != owners || io_.needsDownOst(*other);
@@ -188,14 +153,8 @@ void FileReports::reportForRoom(const InodePtr& inode, Answer<Done> answer) {
 }
 
 void FileReports::reportInPassing(const InodePtr& inode) {
-  {
-    const MutexLock lock(inode->mutex);
-    if (std::exchange(inode->reporting, true)) return;
-  }
-  report(inode, [inode](Status) {
-    const MutexLock lock(inode->mutex);
-    inode->reporting = false;
-  });
+  if (!ReportView(*inode).beginPeriodic()) return;
+  report(inode, [inode](Status) { ReportView(*inode).endPeriodic(); });
 }
 
 // The file stays marked as being written, so the MDS asks this client before others use its data.
@@ -204,10 +163,7 @@ void FileReports::reportForRecall(const InodePtr& inode, std::function<void()> d
     if (io_.writeBack.isStuck(*inode)) return done();
     done = onlyOnce(std::move(done));
     io_.alarms.after(kFlushTimeout, [inode, done] {
-      MutexLock lock(inode->mutex);
-      const bool stuck = !inode->held.empty();
-      lock.unlock();
-      if (stuck) done();
+      if (WriteView(*inode).hasBufferedWrites()) done();
     });
   }
   reportUrgently(inode, [done = std::move(done)](Status) { done(); });

@@ -4,6 +4,7 @@
 #include <system_error>
 #include <utility>
 
+#include "client/cache/layout_view.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client {
@@ -130,8 +131,7 @@ void FileRestores::take(Inode& inode, const RestoreReply& reply) {
     io_.inodes.takeLayout(inode, reply);
   else if (reply.arrivedGrant != 0)
     io_.inodes.grants()->add(reply.arrived->layout->source, reply.arrivedGrant);
-  const MutexLock lock(inode.mutex);
-  inode.arrived = reply.arrived;
+  LayoutView(inode).noteArrived(reply.arrived);
 }
 
 // It goes to the back, so that an unreachable bucket cannot starve the files of another.

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/cache/layout_view.h"
 #include "client/file/bucket_calls.h"
 #include "client/file/io/io_context.h"
 #include "protocol/refusal_log.h"
@@ -24,8 +25,7 @@ inline constexpr int kFileIsReleased = ENODATA;
 
 // The file may have been restored since, because a restore recalls nothing.
 inline bool seemsReleased(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.isReleased();
+  return LayoutView(inode).isReleased();
 }
 
 class FileRestores {

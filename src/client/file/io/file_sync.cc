@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "client/cache/loss_view.h"
+#include "client/cache/open_view.h"
+#include "client/cache/write_view.h"
 #include "striping/layout.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/object_id.h"
@@ -11,8 +14,7 @@ namespace {
 
 Status takeLosses(Inode& inode, const Losses::Mark& mark) {
   if (!mark) return Done{};
-  const MutexLock lock(inode.mutex);
-  return inode.losses.take(mark);
+  return LossView(inode).take(mark);
 }
 
 }  // namespace
@@ -38,13 +40,8 @@ Task<> FileSync::serveSync(InodePtr inode, Losses::Mark mark, Answer<Done> answe
 }
 
 Task<Status> FileSync::syncObjects(const InodePtr& inode) {
-  UnsyncedObjects objects;
   std::shared_ptr<const Layout> layout;
-  {
-    const MutexLock lock(inode->mutex);
-    objects = inode->unsynced.take(inode->id, inode->layout.get());
-    layout = inode->layout;
-  }
+  const UnsyncedObjects objects = WriteView(*inode).takeUnsynced(layout);
   std::vector<ObjectRef> refs;
   refs.reserve(objects.size());
   for (auto& [object, change] : objects) refs.push_back({object, change.chain});
@@ -91,21 +88,14 @@ Task<> FileSync::serveFlush(InodePtr inode, bool writing, Losses::Mark mark, Ans
   co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible);
   co_await io_.writeBack.flush(inode);
   const Status whole = takeLosses(*inode, mark);
-  MutexLock lock(inode->mutex);
-  const bool watched = inode->open.wasShared();
-  lock.unlock();
+  const bool watched = OpenView(*inode).wasShared();
   if (!whole || !writing || (io_.isAlone(inode) && !watched)) co_return answer(whole);
   reports_.report(inode, std::move(answer));
 }
 
 void FileSync::pauseWrites(const InodePtr& inode, bool sync, std::function<void(bool)> done) {
   auto drained = [this, inode, sync, done] { spawn(finishPause(inode, sync, done)); };
-  LayoutGuard::Ticket former;
-  {
-    const MutexLock lock(inode->mutex);
-    // Otherwise the reply to a create may be on its way, and this inode may be dropped before that.
-    if (inode->isWrittenHere()) former = inode->layoutGuard.pause(std::move(drained));
-  }
+  const LayoutGuard::Ticket former = WriteView(*inode).pause(std::move(drained));
   if (!former) done(false);
 }
 

@@ -8,6 +8,10 @@
 #include <system_error>
 
 #include "client/base/realtime.h"
+#include "client/cache/attribute_view.h"
+#include "client/cache/layout_view.h"
+#include "client/cache/resize_view.h"
+#include "client/cache/write_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/file/layout_calls.h"
 #include "striping/layout.h"
@@ -42,15 +46,8 @@ std::vector<ChainId> chainsKeepingReserve(const std::vector<WritePiece>& pieces)
   return chains;
 }
 
-// Without the delegation the size can be too large: another client may have truncated the file.
-bool mayGrowFile(Inode& inode, uint64_t endBytes) {
-  const MutexLock lock(inode.mutex);
-  return !inode.isCached() || endBytes > inode.present().sizeBytes;
-}
-
 uint64_t appendOffsetOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.present().sizeBytes;
+  return AttributeView(inode).present().sizeBytes;
 }
 
 }  // namespace
@@ -137,7 +134,7 @@ void FileWrites::withdraw(const InodePtr& inode, Transfer& transfer) {
 }
 
 Task<> FileWrites::serveWrite(Write write, Answer<size_t> answer) {
-  const bool grows = mayGrowFile(*write.inode, write.range().endBytes());
+  const bool grows = WriteView(*write.inode).mayGrowFile(write.range().endBytes());
   const Access access = co_await write.inode->access->shared(write.transfer.get());
   if (!access) co_return answer(Errno(EINTR));
   Ticket ticket;
@@ -236,18 +233,12 @@ Task<> FileWrites::finishAfterReport(Write write, bool grows, Answer<size_t> ans
 Result<FileWrites::Step> FileWrites::plan(Write& write, Attempt& attempt, Ticket& ticket) {
   Inode& inode = *write.inode;
   attempt.evicted = layouts_.evicted(inode.id.birthMdt());
-  MutexLock lock(inode.mutex);
-  ticket = inode.layoutGuard.admit();
-  const bool mayExtend =
-      !write.usesReserve && inode.layoutGuard.extendAfter <= std::chrono::steady_clock::now();
-  const uint32_t flags = inode.attributes.flags;
-  const auto layout = inode.layout;
-  attempt.settings = inode.attributes.settings;
-  const bool cutUnknown = inode.cutUnknown;
-  lock.unlock();
+  auto basis = WriteView(inode).beginWrite(write.usesReserve, ticket);
+  const auto layout = std::move(basis.layout);
+  attempt.settings = basis.settings;
 
-  if (flags & FS_IMMUTABLE_FL) return Errno(protectionError(flags));
-  if (cutUnknown) return Step::kSettleTruncation;
+  if (basis.flags & FS_IMMUTABLE_FL) return Errno(protectionError(basis.flags));
+  if (basis.cutUnknown) return Step::kSettleTruncation;
   if (!ticket) return Step::kConfirmLayout;
   if (!layout) return Errno(EIO);
   if (layout->released) return write.data.empty() ? Step::kNone : Step::kRestore;
@@ -268,7 +259,7 @@ Result<FileWrites::Step> FileWrites::plan(Write& write, Attempt& attempt, Ticket
 
   const auto& last = split.extents.back();
   attempt.range = {write.offset, last.fileOffsetBytes + last.lengthBytes - write.offset};
-  const auto extensible = mayExtend ? striping::extensibleComponent(*layout) : std::nullopt;
+  const auto extensible = basis.mayExtend ? striping::extensibleComponent(*layout) : std::nullopt;
   attempt.pieces.reserve(split.extents.size());
   for (const auto& extent : split.extents)
     attempt.pieces.push_back(
@@ -327,12 +318,7 @@ Task<Status> FileWrites::writeMdtPart(Write& write, size_t bytes, Ticket ticket)
 
 Task<Status> FileWrites::writeOnMdt(const InodePtr& inode, WriteOp op, bool ignoresQuotas,
                                     Ticket ticket) {
-  bool privileged;
-  {
-    const MutexLock lock(inode->mutex);
-    inode->allocation.noteSeek(op.offsetBytes, inode->present().sizeBytes);
-    privileged = op.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
-  }
+  const bool privileged = WriteView(*inode).beginOnMdt(op);
   const auto askedAt = io_.inodes.now();
   const auto outcome = co_await awaitInsideCallback<Result<Outcome>>([&](auto done) {
     const Ticket untilQueued = std::move(ticket);
@@ -346,13 +332,7 @@ Task<Status> FileWrites::writeOnMdt(const InodePtr& inode, WriteOp op, bool igno
 
 // The MDT stores a hole as zeros.
 Task<Status> FileWrites::zeroOnMdt(const InodePtr& inode, FileRange range) {
-  uint64_t bytes = 0;
-  {
-    const MutexLock lock(inode->mutex);
-    uint64_t size = inode->present().sizeBytes;
-    range.lengthBytes = std::min(range.lengthBytes, size - std::min(size, range.offsetBytes));
-    if (inode->layout) bytes = striping::bytesOnMdt(*inode->layout, range);
-  }
+  const uint64_t bytes = WriteView(*inode).storedBytesOnMdt(range);
   if (bytes == 0) co_return Done{};
   WriteOp zeros{
       .inode = inode->id, .offsetBytes = range.offsetBytes, .data = std::string(bytes, '\0')};
@@ -374,10 +354,7 @@ Task<Result<Verifiers>> FileWrites::writeThrough(const Write& write, const Attem
                    std::move(misplaced));
   });
   if (renewal) attempt.session->endRenewal(*renewal);
-  if (!verifiers) {
-    const MutexLock lock(inode.mutex);
-    inode.unsynced.noteFailure(attempt.range.endBytes() > inode.present().sizeBytes);
-  }
+  if (!verifiers) WriteView(inode).noteFailed(attempt.range);
   co_return verifiers;
 }
 
@@ -402,11 +379,10 @@ Task<bool> FileWrites::prepareRetry(Write& write, const Attempt& attempt, Errno 
   });
   // The layouts that are reserved for new files may name the full OSTs.
   if (auto* dirops = io_.mds.asyncDirops(); dirops != nullptr && extended) dirops->suspend({});
-  const MutexLock lock(inode.mutex);
   if (extended)
-    inode.layoutGuard.doubt();
+    LayoutView(inode).doubt();
   else
-    inode.layoutGuard.extendAfter = std::chrono::steady_clock::now() + kExtendRetryDelay;
+    LayoutView(inode).deferExtension(kExtendRetryDelay);
   co_return true;
 }
 
@@ -421,8 +397,7 @@ Task<Status> FileWrites::settleTruncation(const InodePtr& inode) {
   const auto node = co_await awaitCallback<Result<Node>>(
       [this, id](auto done) { io_.mds.getattr(id, std::move(done)); });
   if (!node) co_return node.error();
-  const MutexLock lock(inode->mutex);
-  inode->cutUnknown = false;
+  ResizeView(*inode).noteSettled();
   co_return Done{};
 }
 

@@ -2,14 +2,13 @@
 
 #include <algorithm>
 
+#include "client/cache/layout_view.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
 
 bool IoContext::needsDownOst(Inode& inode) const {
-  MutexLock lock(inode.mutex);
-  const auto layout = inode.layout;
-  lock.unlock();
+  const auto layout = LayoutView(inode).current();
   auto isDown = [&](ChainId chain) { return data.isDown(inode.id.birthMdt(), chain); };
   return layout && std::ranges::any_of(layout->components, [&](const Component& component) {
            return std::ranges::any_of(component.chains, isDown);

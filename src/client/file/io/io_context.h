@@ -5,6 +5,7 @@
 #include "base/task.h"
 #include "client/base/alarms.h"
 #include "client/base/outstanding.h"
+#include "client/cache/attribute_view.h"
 #include "client/cache/coherence.h"
 #include "client/cache/inodes.h"
 #include "client/file/write_back.h"
@@ -25,10 +26,7 @@ struct IoContext {
   WriteBack writeBack{mds, data, alarms, inodes.records()};
 
   // No other client writes the file, or will before this one has been recalled.
-  bool isAlone(const InodePtr& inode) const {
-    const MutexLock lock(inode->mutex);
-    return inode->isLent() && coherence.mayCache();
-  }
+  bool isAlone(const InodePtr& inode) const { return AttributeView(*inode).isLent(coherence); }
   // An OST that may hold part of the file is down.
   bool needsDownOst(Inode& inode) const;
 };

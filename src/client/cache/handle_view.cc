@@ -1,0 +1,51 @@
+#include "client/cache/handle_view.h"
+
+namespace trainfs::client {
+
+bool HandleView::hasHandles() const {
+  const MutexLock lock(inode_.mutex);
+  return inode_.open.hasHandles();
+}
+
+bool HandleView::hasSeveralHandles() const {
+  const MutexLock lock(inode_.mutex);
+  return inode_.open.handles() > 1;
+}
+
+bool HandleView::hasWriters() const {
+  const MutexLock lock(inode_.mutex);
+  return inode_.open.hasWriters();
+}
+
+bool HandleView::isMappable() const {
+  const MutexLock lock(inode_.mutex);
+  return inode_.open.isMappable();
+}
+
+bool HandleView::mayHaveDirtyPages() const {
+  const MutexLock lock(inode_.mutex);
+  return inode_.open.hasWriters() && inode_.open.isMappable();
+}
+
+bool HandleView::mayHaveQueuedReport() const {
+  const MutexLock lock(inode_.mutex);
+  return !inode_.open.hasWriters() && !inode_.open.isIdle();
+}
+
+void HandleView::addUse(bool mappable, bool executing) {
+  const MutexLock lock(inode_.mutex);
+  inode_.open.addUse(mappable, executing);
+}
+
+void HandleView::dropUse(bool mappable, bool executing) {
+  const MutexLock lock(inode_.mutex);
+  inode_.open.dropUse(mappable, executing);
+}
+
+void HandleView::failAll() {
+  const MutexLock lock(inode_.mutex);
+  inode_.failedCheck = {inode_.records, {inode_.id, kNoInode}};
+  ++inode_.failedChecks;
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,43 @@
+// The steps of a write that use the file's state.
+// Thread-safe: each call takes the inode's mutex once, so the caller must not hold it.
+#pragma once
+
+#include "client/cache/inode.h"
+
+namespace trainfs::client {
+
+// The state by which a write is planned.
+struct WriteBasis {
+  std::shared_ptr<const Layout> layout;
+  uint64_t settings = 0;
+  uint32_t flags = 0;
+  bool mayExtend = false, cutUnknown = false;
+};
+
+class WriteView {
+ public:
+  explicit WriteView(Inode& inode) : inode_(inode) {}
+
+  bool hasBufferedWrites() const;
+  // Charges a write to the quota grant. False: the grant is too small.
+  bool takeRoom(FileRange range, QuotaRooms& rooms);
+  // Without the delegation the size can be too large: another client may have truncated the file.
+  bool mayGrowFile(uint64_t endBytes) const;
+  // Returns true if the write clears a set-ID bit.
+  bool beginOnMdt(const WriteOp& op);
+  uint64_t storedBytesOnMdt(FileRange range) const;
+  void noteFailed(FileRange range);
+  // See LayoutGuard::pause(). Null: this client does not write the file.
+  LayoutGuard::Ticket pause(std::function<void()> drained);
+  // Sets `ticket`, which must be null.
+  WriteBasis beginWrite(bool usesReserve, LayoutGuard::Ticket& ticket);
+  // Also sets `layout` to the one that they belong to.
+  UnsyncedObjects takeUnsynced(std::shared_ptr<const Layout>& layout);
+  // It is open for writing, has no data, and still has its first layout.
+  bool isNewAndEmpty() const;
+
+ private:
+  Inode& inode_;
+};
+
+}  // namespace trainfs::client
