@@ -62,7 +62,7 @@ class OrderedAccess : public std::enable_shared_from_this<OrderedAccess> {
         : order_(order), exclusive_(exclusive), owner_(owner) {}
 
     bool await_ready() const { return false; }
-    bool await_suspend(std::coroutine_handle<> coroutine);
+    [[gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine);
     Access await_resume() { return std::move(access_); }
 
    private:

@@ -24,7 +24,7 @@ class [[nodiscard]] ReleaseAwaiter {
   ReleaseAwaiter(Enlist enlist, bool isReady) : enlist_(std::move(enlist)), isReady_(isReady) {}
 
   bool await_ready() const { return isReady_; }
-  bool await_suspend(std::coroutine_handle<> coroutine) {
+  [[gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine) {
     enlist_(makeWaiter([this, coroutine] {
       if (arrivesSecond()) coroutine.resume();
     }));

@@ -58,13 +58,14 @@ ReadAhead::Reader readerOf(const ReadRequest& request) {
 }
 
 auto readThroughCaches(Client& client, const InodePtr& inode, const ReadRequest& request) {
-  return awaitInsideCallback<Result<ReadAhead::Parts>>([&client, inode, request](auto done) {
-    const auto reader = readerOf(request);
-    client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(done),
-                            request.transfer, request.retain);
-    if (reader == ReadAhead::Reader::kCached)
-      client.openAhead().read(*inode, request.buffer.size());
-  });
+  return awaitInsideCallback<Result<ReadAhead::Parts>>(
+      [&client, inode = inode, request = request](auto done) {
+        const auto reader = readerOf(request);
+        client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(done),
+                                request.transfer, request.retain);
+        if (reader == ReadAhead::Reader::kCached)
+          client.openAhead().read(*inode, request.buffer.size());
+      });
 }
 
 // Ends a moment later, or when the running check of the file's early reads has ended.

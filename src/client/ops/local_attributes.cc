@@ -119,12 +119,12 @@ std::optional<Inodes::Taken> queueAttributes(CallContext& call, Inode& inode, co
 // No report may be in flight, because its reply would have the old attributes. For a new mtime no
 // write may be in flight either, because it belongs to the old count of settings.
 void whenFileIsQuiet(Client& client, const InodePtr& inode, bool setsMtime,
-                     std::function<void(Pass)> next) {
+                     std::function<void()> next) {
   if (HandleView(*inode).mayHaveQueuedReport()) client.mds().asyncDirops()->hurry(inode->id);
-  if (!setsMtime) return inode->syncs->exclusive(std::move(next));
+  if (!setsMtime) return inode->syncs->exclusive([next = std::move(next)](const Pass&) { next(); });
   exclusively(inode, [&client, inode, next = std::move(next)](Pass access) {
     inode->syncs->exclusive([&client, inode, next, access = std::move(access)](Pass syncs) {
-      client.files().writeBack().flush(inode, [next, access, syncs] { next(syncs); });
+      client.files().writeBack().flush(inode, [next, access, syncs] { next(); });
     });
   });
 }
@@ -137,8 +137,7 @@ void setAttributesLocally(const CallPtr& call, const InodePtr& inode, const SetA
   // An fsync that waits for an OST must not delay a chmod.
   if (!planAttributes(*call, *inode, op) || client.files().context().needsDownOst(*inode))
     return otherwise();
-  auto run = [call, inode, op, answer = std::move(answer),
-              otherwise = std::move(otherwise)](const Pass& /*quiet*/) {
+  auto run = [call, inode, op, answer = std::move(answer), otherwise = std::move(otherwise)] {
     if (call->hasGivenUp()) return answer(Errno(EINTR));
     const auto taken = queueAttributes(*call, *inode, op);
     if (!taken) return otherwise();
