@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import gc
 import inspect
 import itertools
+import os
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Iterator
@@ -50,6 +52,9 @@ class Progress:
 def _start_worker(worker_init_fn: Callable[[int], None] | None, worker: int) -> None:
     """Makes get_worker_info().dataset the user's dataset."""
     gc.freeze()  # a full collection would write to every inherited object, and so copy the parent's memory
+    with contextlib.suppress(OSError):  # Its threads then do not preempt each other, only to wait for the GIL.
+        if os.sched_getscheduler(0) == os.SCHED_OTHER:
+            os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     info = torch.utils.data.get_worker_info()
     object.__setattr__(info, "dataset", info.dataset.dataset)
     if worker_init_fn is not None:

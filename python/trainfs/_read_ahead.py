@@ -18,10 +18,10 @@ from typing import Any
 
 from ._storage import Storage
 
-Job = Iterator[int]  # a generator that yields the bytes of each step; it ends early if its owner drops it
+Job = Iterator[int]  # a generator that yields the bytes that each step has awaited; it ends early if its owner drops it
 
 SAMPLE_BYTES_MAX = 64 << 10  # for larger samples, a read of their own is about as cheap
-_STEP_BYTES = 1 << 20
+_STEP_BYTES, _FLIGHT_BYTES_MAX = 1 << 20, 16 << 20  # A slow link has one step in flight.
 # A link is slow if its last steps all took longer than this. While reads are due, the thread then pauses for a
 # multiple of the excess. It never stops for good, since those reads are slow because their data is not there yet.
 _QUICK_SECONDS, _QUICK_BYTES_PER_SECOND, _JUDGED_STEPS = 1e-3, 250e6, 4
@@ -59,6 +59,7 @@ class _Reader:
         self._jobs: collections.deque[weakref.ref[Job]] = collections.deque()
         self._thread: threading.Thread | None = None
         self._is_exiting = False
+        self._flight_bytes, self._flight_bytes_max = 0, _STEP_BYTES
 
     def start(self, job: Job) -> Job:
         with self._lock, contextlib.suppress(RuntimeError):  # The process may be unable to start a thread.
@@ -78,15 +79,21 @@ class _Reader:
         self._is_exiting = True
         self.wait(2)
 
+    def to_await(self, requested: int) -> int:
+        """Returns the bytes in flight if the job must now wait for them, and otherwise 0."""
+        total = self._flight_bytes + requested
+        self._flight_bytes = 0 if total + requested > self._flight_bytes_max else total
+        return total - self._flight_bytes
+
     def _run(self) -> None:
         excesses: collections.deque[float] = collections.deque(maxlen=_JUDGED_STEPS)
+        begun = time.monotonic()
         while True:
             with self._lock:
                 if not self._jobs or self._is_exiting:
                     self._thread = None
                     return
                 job = self._jobs.popleft()
-            begun = time.monotonic()
             try:
                 size = next(job() or iter(()))
             except Exception:  # The job has ended or failed. The read of a sample reports its own error.
@@ -94,9 +101,12 @@ class _Reader:
             self._jobs.append(job)
             if size:
                 excesses.append(time.monotonic() - begun - _QUICK_SECONDS - size / _QUICK_BYTES_PER_SECOND)
+                larger = min(2 * self._flight_bytes_max, _FLIGHT_BYTES_MAX)
+                self._flight_bytes_max = larger if excesses[-1] < 0 else max(self._flight_bytes_max // 4, _STEP_BYTES)
                 end = time.monotonic() + min(_PAUSE_FACTOR * min(excesses), _PAUSE_SECONDS_MAX)
                 while time.monotonic() < end and _due.find(b"\1", 0) >= 0 and not self._is_exiting:
                     time.sleep(_POLL_SECONDS)
+                begun = time.monotonic()
 
 
 background = _Reader()
@@ -108,7 +118,9 @@ def steps_of(storage: Storage, extents: Iterable[tuple[Any, int, int]]) -> Job:
     for file, begin, end in extents:
         for offset in range(begin, end, _STEP_BYTES):
             storage.read_ahead(file, offset, length := min(_STEP_BYTES, end - offset))
-            yield length
+            if awaited := background.to_await(length):
+                storage.read_ranges([(file, offset + length - 1, 1)])
+            yield awaited
 
 
 class ShardUse:

@@ -6,6 +6,7 @@ import collections
 import contextlib
 import functools
 import io
+import itertools
 import json
 import mmap
 import os
@@ -18,6 +19,7 @@ from .volume import Volume
 
 # POSIX_FADV_WILLNEED reads no more than the mount's read-ahead size. The small steps get what the large ones have left.
 _ADVICE_STEPS = (1 << 20, 128 << 10)
+_LARGE_BYTES, _RANGES_IN_FLIGHT = 32 << 10, 16  # for smaller ranges, advice would double the cost of a cached read
 _RELEASED = "released=1"  # a line of the layout
 
 
@@ -36,7 +38,7 @@ class Storage(Protocol):
         """Returns the content as memory that processes share, or None."""
 
     def read_ahead(self, file: Any, offset: int, length: int) -> None:
-        """Brings the range into the page cache, if there is one, and waits for its end."""
+        """Starts to bring the range into the page cache, if there is one."""
 
     def expect_random_reads(self, file: Any) -> None:
         """Keeps the kernel from reading beyond the samples."""
@@ -104,10 +106,22 @@ class MountStorage:
         return _LocalFile(path)
 
     def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]:
+        is_large = len(ranges) > 1 and any(length >= _LARGE_BYTES for _, _, length in ranges[:_RANGES_IN_FLIGHT])
         return [
             data if len(data := os.pread(file.fileno(), length, offset)) == length else self._rest(file, offset, length)
-            for file, offset, length in ranges
+            for file, offset, length in (self._announced(ranges) if is_large else ranges)
         ]
+
+    @staticmethod
+    def _announced(ranges: Sequence[tuple[Any, int, int]]) -> Iterator[tuple[Any, int, int]]:
+        """Keeps the next ranges in flight, so that no server's link idles while all threads wait for another."""
+        ahead = iter(ranges)
+        for number, each in enumerate(ranges):
+            for file, offset, length in itertools.islice(ahead, 1 if number else _RANGES_IN_FLIGHT):
+                if length:  # 0 would mean the rest of the file
+                    with contextlib.suppress(OSError):
+                        os.posix_fadvise(file.fileno(), offset, length, os.POSIX_FADV_WILLNEED)
+            yield each
 
     def _rest(self, file: io.FileIO, offset: int, length: int) -> bytes:
         return b"".join(self._pieces(file, offset, length))
@@ -126,7 +140,6 @@ class MountStorage:
             for step in _ADVICE_STEPS:
                 for at in range(offset, offset + length, step):
                     os.posix_fadvise(file.fileno(), at, min(step, offset + length - at), os.POSIX_FADV_WILLNEED)
-            os.pread(file.fileno(), 1, offset + length - 1)
 
     def expect_random_reads(self, file: Any) -> None:
         with contextlib.suppress(OSError):

@@ -27,6 +27,13 @@ parser.add_argument("case", choices=["access", "training", "peers", "parquet"])
 parser.add_argument("--samples", type=int, default=20480, metavar="N", help="number of samples (default: 20480)")
 parser.add_argument("--turns", type=int, default=5, metavar="N", help="runs of each row (default: 5)")
 parser.add_argument("--quick", action="store_true", help="for `peers` and `parquet`: one run with fewer samples")
+parser.add_argument(
+    "--step-ms",
+    type=float,
+    default=0,
+    metavar="N",
+    help="for `training`: the duration of a step (default: loose files wait 40%%)",
+)
 parser.add_argument("--dir", default="/var/tmp", help="where the cluster's data goes (default: /var/tmp)")
 arguments = parser.parse_args()
 if arguments.samples < 1024 or arguments.turns < 1:
@@ -43,4 +50,4 @@ with tempfile.TemporaryDirectory(prefix="trainfs-datasets-", dir=arguments.dir) 
     elif arguments.case == "access":
         access.run(testbed, arguments.turns)
     else:
-        training.run(testbed)
+        training.run(testbed, arguments.step_ms / 1000)

@@ -76,12 +76,12 @@ def utilisation(epochs):
     return sum(working for _, working in epochs) / sum(seconds for seconds, _ in epochs)
 
 
-def run(testbed):
+def run(testbed, step_seconds):
     for node in testbed.networks.nodes.values():
         do(*node["run_by"], *f"tc qdisc replace dev eth0 root tbf rate {LINK_RATE} burst 128k latency 100ms".split())
     steps = len(testbed.names) / RANKS / BATCH
     # The workers read while the accelerator works, so a step need not lengthen the epoch.
-    step_seconds = (1 - WAITING_SHARE) * run_epoch(testbed, SETUPS[0], 0, 0)[0] / steps
+    step_seconds = step_seconds or (1 - WAITING_SHARE) * run_epoch(testbed, SETUPS[0], 0, 0)[0] / steps
     print(f"{RANKS} ranks, {EPOCHS} epochs of {steps:.0f} steps of {step_seconds * 1e3:.0f} ms\n")
     print("| setup | waiting, s | less waiting | utilisation | in the first epoch | in later epochs |")
     print("| --- |" + " ---: |" * 5)
