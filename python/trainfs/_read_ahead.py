@@ -67,6 +67,7 @@ class _Reader:
                 thread = threading.Thread(target=self._run, name="trainfs-read-ahead", daemon=True)
                 thread.start()
                 self._thread = thread
+            self._flight_bytes_max = _STEP_BYTES  # Earlier steps may have been cached, or have used another link.
             self._jobs.append(weakref.ref(job))
         return job
 

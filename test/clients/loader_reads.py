@@ -56,6 +56,7 @@ def check_small_samples_arrive_in_the_background():
 
 
 def check_no_batch_waits_for_other_data():
+    background.wait(300)
     subprocess.run(
         ["tc", "qdisc", "add", "dev", "lo", "root", "tbf", "rate", "50mbit", "burst", "256k", "latency", "1s"],
         check=True,
