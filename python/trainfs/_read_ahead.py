@@ -22,7 +22,7 @@ Job = Iterator[int]  # a generator that yields the bytes that each step has awai
 
 SAMPLE_BYTES_MAX = 64 << 10  # for larger samples, a read of their own is about as cheap
 _STEP_BYTES, _FLIGHT_BYTES_MAX = 1 << 20, 16 << 20  # A slow link has one step in flight.
-# A link is slow if its last steps all took longer than this. While reads are due, the thread then pauses for a
+# A link is slow if its last steps on average took longer than this. While reads are due, the thread then pauses for a
 # multiple of the excess. It never stops for good, since those reads are slow because their data is not there yet.
 _QUICK_SECONDS, _QUICK_BYTES_PER_SECOND, _JUDGED_STEPS = 1e-3, 250e6, 4
 _PAUSE_FACTOR, _PAUSE_SECONDS_MAX, _POLL_SECONDS = 8, 10, 2e-3
@@ -67,7 +67,8 @@ class _Reader:
                 thread = threading.Thread(target=self._run, name="trainfs-read-ahead", daemon=True)
                 thread.start()
                 self._thread = thread
-            self._flight_bytes_max = _STEP_BYTES  # Earlier steps may have been cached, or have used another link.
+            # Earlier steps may have been cached, or have used another link.
+            self._flight_bytes, self._flight_bytes_max = 0, _STEP_BYTES
             self._jobs.append(weakref.ref(job))
         return job
 
@@ -104,7 +105,7 @@ class _Reader:
                 excesses.append(time.monotonic() - begun - _QUICK_SECONDS - size / _QUICK_BYTES_PER_SECOND)
                 larger = min(2 * self._flight_bytes_max, _FLIGHT_BYTES_MAX)
                 self._flight_bytes_max = larger if excesses[-1] < 0 else max(self._flight_bytes_max // 4, _STEP_BYTES)
-                end = time.monotonic() + min(_PAUSE_FACTOR * min(excesses), _PAUSE_SECONDS_MAX)
+                end = time.monotonic() + min(_PAUSE_FACTOR * sum(excesses) / len(excesses), _PAUSE_SECONDS_MAX)
                 while time.monotonic() < end and _due.find(b"\1", 0) >= 0 and not self._is_exiting:
                     time.sleep(_POLL_SECONDS)
                 begun = time.monotonic()
