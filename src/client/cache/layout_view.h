@@ -2,10 +2,15 @@
 // Thread-safe: each call takes the inode's mutex once, so the caller must not hold it.
 #pragma once
 
+#include <cerrno>
+
 #include "client/cache/coherence.h"
 #include "client/cache/inode.h"
 
 namespace trainfs::client {
+
+// As an errno, from the MDS and from the classes of FileIo: the call needs a restore first.
+inline constexpr int kFileIsReleased = ENODATA;
 
 class LayoutView {
  public:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/cache/layout_view.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {

@@ -95,7 +95,7 @@ Task<Status> ObjectCache::ensureLoaded(ObjectState& object, OnSizeConflict onCon
     if (!isLoaded()) status = co_await load(object);
     object.loading.release();
   }
-  co_return status&& onConflict == OnSizeConflict::kFail ? checkSize(object) : status;
+  co_return (status && onConflict == OnSizeConflict::kFail) ? checkSize(object) : status;
 }
 
 Status ObjectCache::checkSize(const ObjectState& object) const {

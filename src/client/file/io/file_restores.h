@@ -20,9 +20,6 @@
 
 namespace trainfs::client {
 
-// As an errno, from the MDS and from the classes of FileIo: the call needs a restore first.
-inline constexpr int kFileIsReleased = ENODATA;
-
 // The file may have been restored since, because a restore recalls nothing.
 inline bool seemsReleased(Inode& inode) {
   return LayoutView(inode).isReleased();

@@ -146,6 +146,23 @@ bool isServing(const MdtTable& mdts, uint16_t mdt) {
       mdts.addresses(), [mdt](const MdtAddress& each) { return each.index == mdt && each.active; });
 }
 
+// The leader must apply the same command as the replicas that decode it.
+void dropUnlogged(Operation& op) {
+  if (auto* create = std::get_if<CreateOp>(&op)) {
+    create->mdt = kAnyMdt;
+    create->opening = Opening::kNot;
+    create->layoutText.clear();
+  } else if (auto* unlink = std::get_if<UnlinkOp>(&op)) {
+    unlink->keepOpen = std::vector<InodeId>();
+  } else if (auto* rmdir = std::get_if<RmdirOp>(&op)) {
+    rmdir->keepOpen = std::vector<InodeId>();
+    rmdir->meant = kNoInode;
+  } else if (auto* rename = std::get_if<RenameOp>(&op)) {
+    rename->keepOpen = std::vector<InodeId>();
+    rename->meant = kNoInode;
+  }
+}
+
 }  // namespace
 
 kj::Promise<void> Operations::execute(std::shared_ptr<Session> session, ChangeRequest request,
@@ -416,6 +433,7 @@ int Operations::submit(const Session& session, ChangeRequest& request, Submitted
   const uint16_t mdt = request.mdt();
   const InodeId meant = request.meant();
   auto keepOpen = joint ? request.keepOpen() : std::vector<InodeId>();
+  dropUnlogged(request.op);
   submitted.at = std::chrono::steady_clock::now();
   Command command{.session = session.id,
                   .slot = request.slot,
