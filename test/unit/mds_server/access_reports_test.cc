@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <vector>
 
+#include "mds/state/model/records.h"
+
 namespace trainfs::access_reports_test {
 
 using namespace trainfs::mds;
