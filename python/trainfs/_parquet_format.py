@@ -187,13 +187,6 @@ def _has_only_dictionary_indices(chunk: Any) -> bool:
     return bool(is_plain and dictionary_bytes and data_bytes <= 4 * chunk.num_values + _PAGE_HEADER_BYTES)
 
 
-def _repeats_values(chunk: Any) -> bool:
-    """Whether a dictionary saves enough memory to pay for hashing its values. The width of the indices shows that."""
-    index_bytes = chunk.total_compressed_size - (chunk.data_page_offset - _start_of(chunk))
-    distinct_bytes = chunk.num_values * (chunk.num_values - 1).bit_length() // 8
-    return _has_only_dictionary_indices(chunk) and index_bytes < distinct_bytes
-
-
 class _FetchedFile(io.RawIOBase):
     """Reads the column chunks first, so that a thread does not wait for a server while it has the decoder."""
 
@@ -272,7 +265,7 @@ class Reader:
         with _FetchedFile(self._storage, file, source.size, spans) as fetched:
             self._footer(source, file)  # a writer may have changed the file during the read
             with _decoder.running(source.path, f"row group {group}"):
-                dictionaries = [leaf for leaf in footer.string_leaves if _repeats_values(chunks[leaf])]
+                dictionaries = [leaf for leaf in footer.string_leaves if _has_only_dictionary_indices(chunks[leaf])]
                 parquet = pyarrow.parquet.ParquetFile(
                     pyarrow.PythonFile(fetched, "r"),
                     metadata=footer.metadata,
