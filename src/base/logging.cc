@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <spdlog/pattern_formatter.h>
+#include <spdlog/sinks/dist_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -111,6 +112,12 @@ std::unique_ptr<spdlog::formatter> bareMessageFormat() {
   return format;
 }
 
+void redirectLog(spdlog::sink_ptr sink) {
+  sink->set_formatter(bareMessageFormat());
+  dynamic_cast<spdlog::sinks::dist_sink_mt&>(*spdlog::default_logger_raw()->sinks().front())
+      .set_sinks({std::move(sink)});
+}
+
 bool isLogLevel(const std::string& level) {
   for (auto& [name, value] : kLevels)
     if (lowerCase(level) == name) return true;
@@ -121,8 +128,9 @@ bool startLogging(const std::string& program, const std::string& level) {
   if (!isLogLevel(level)) return false;
   // Written line by line without a buffer: the last line before a crash is the one that is
   // wanted.
-  auto logger =
-      std::make_shared<spdlog::logger>(program, std::make_shared<spdlog::sinks::stderr_sink_mt>());
+  auto sinks = std::make_shared<spdlog::sinks::dist_sink_mt>();
+  sinks->add_sink(std::make_shared<spdlog::sinks::stderr_sink_mt>());
+  auto logger = std::make_shared<spdlog::logger>(program, std::move(sinks));
   logger->set_formatter(lineFormat("%v"));
   spdlog::set_default_logger(std::move(logger));
   return setLogLevel(level);

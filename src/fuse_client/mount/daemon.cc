@@ -85,12 +85,8 @@ void Daemon::detach(bool foreground, const std::string& logFile) {
   dup2(null, STDIN_FILENO);
   dup2(null, STDOUT_FILENO);
   if (logFile.empty()) {
-    auto level = spdlog::get_level();
-    spdlog::set_default_logger(std::make_shared<spdlog::logger>(
-        "trainfs-client", std::make_shared<spdlog::sinks::syslog_sink_mt>("trainfs-client", LOG_PID,
-                                                                          LOG_DAEMON, true)));
-    spdlog::default_logger_raw()->set_formatter(bareMessageFormat());
-    spdlog::set_level(level);
+    redirectLog(std::make_shared<spdlog::sinks::syslog_sink_mt>("trainfs-client", LOG_PID,
+                                                                LOG_DAEMON, true));
     dup2(null, STDERR_FILENO);
   }
   close(null);

@@ -1,6 +1,7 @@
 # A read that cannot fit releases nothing. One that can spares the files that are open or read from a cache, and those of
 # other pools. A file that cannot be released is not checked in each round.
 # Full only: it waits for the OSTs' reports of their space, and for files to become cold.
+# Sanitized: it has the scans of the MDS, and a mount that moves its log to syslog while its threads run.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/buckets/buckets.sh

@@ -1,6 +1,7 @@
 # A read of a large object returns when its own bytes have arrived. If those were corrupt, every open descriptor fails,
 # also if the agent died before its check. Small objects are restored in batches.
 # Full only: the S3 server takes several seconds to start.
+# Sanitized: readers, restores and checks of the same file run on several threads.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/buckets/buckets.sh
