@@ -22,8 +22,9 @@ Job = Iterator[int]  # a generator that yields the bytes that each step has awai
 
 SAMPLE_BYTES_MAX = 64 << 10  # for larger samples, a read of their own is about as cheap
 _STEP_BYTES, _FLIGHT_BYTES_MAX = 1 << 20, 16 << 20  # A slow link has one step in flight.
-# A link is slow if its last steps on average took longer than this. While reads are due, the thread then pauses for a
-# multiple of the excess. It never stops for good, since those reads are slow because their data is not there yet.
+# A link is slow if its last steps all took longer than this; single ones may only have waited for a CPU. While reads
+# are due, the thread then pauses for a multiple of the excess. It never stops for good, since those reads are slow
+# because their data is not there yet.
 _QUICK_SECONDS, _QUICK_BYTES_PER_SECOND, _JUDGED_STEPS = 1e-3, 250e6, 4
 _PAUSE_FACTOR, _PAUSE_SECONDS_MAX, _POLL_SECONDS = 8, 10, 2e-3
 # A shard is busy once a process has read this many of its samples, and this fraction of them, in one period.
@@ -81,6 +82,10 @@ class _Reader:
         self._is_exiting = True
         self.wait(2)
 
+    @property
+    def is_quick(self) -> bool:
+        return self._flight_bytes_max > 2 * _STEP_BYTES
+
     def to_await(self, requested: int) -> int:
         """Returns the bytes in flight if the job must now wait for them, and otherwise 0."""
         total = self._flight_bytes + requested
@@ -105,7 +110,8 @@ class _Reader:
                 excesses.append(time.monotonic() - begun - _QUICK_SECONDS - size / _QUICK_BYTES_PER_SECOND)
                 larger = min(2 * self._flight_bytes_max, _FLIGHT_BYTES_MAX)
                 self._flight_bytes_max = larger if excesses[-1] < 0 else max(self._flight_bytes_max // 4, _STEP_BYTES)
-                end = time.monotonic() + min(_PAUSE_FACTOR * sum(excesses) / len(excesses), _PAUSE_SECONDS_MAX)
+                factor = _PAUSE_FACTOR * len(excesses) / _JUDGED_STEPS
+                end = time.monotonic() + min(factor * min(excesses), _PAUSE_SECONDS_MAX)
                 while time.monotonic() < end and _due.find(b"\1", 0) >= 0 and not self._is_exiting:
                     time.sleep(_POLL_SECONDS)
                 begun = time.monotonic()
@@ -118,7 +124,10 @@ atexit.register(background.stop)
 
 def steps_of(storage: Storage, extents: Iterable[tuple[Any, int, int]]) -> Job:
     for file, begin, end in extents:
-        for offset in range(begin, end, _STEP_BYTES):
+        offsets = collections.deque(range(begin, end, _STEP_BYTES))
+        while offsets:
+            # Going forwards starts the client's own read-ahead, which would fill a slow link.
+            offset = offsets.popleft() if background.is_quick else offsets.pop()
             storage.read_ahead(file, offset, length := min(_STEP_BYTES, end - offset))
             if awaited := background.to_await(length):
                 storage.read_ranges([(file, offset + length - 1, 1)])

@@ -62,11 +62,12 @@ def check_no_batch_waits_for_other_data():
         check=True,
     )
     large = bytes_before_batches(ShardDataset(READERS[0] / "large"), 16, 8, prefetch=1)
-    small = bytes_before_batches(tokens(READERS[1], "small"), 64, 8, prefetch=1)
+    small = bytes_before_batches(tokens(READERS[1], "small"), 64, 24, prefetch=1)
     subprocess.run(["tc", "qdisc", "del", "dev", "lo", "root"], check=True)
     print("KiB before each batch:", *([each >> 10 for each in counts] for counts in (large, small)))
-    for number, (of_large, of_small) in enumerate(zip(large, small, strict=True), 2):
+    for number, of_large in enumerate(large, 2):
         assert of_large <= 1.2 * number * 16 * 100_000 + MIB
+    for number, of_small in enumerate(small, 2):
         assert of_small <= number * (64 * 8192 + 2 * MIB)  # A step of the read-ahead can begin between two batches.
 
 
