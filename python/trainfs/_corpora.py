@@ -62,7 +62,7 @@ class _Corpus(ShardedDataset):
 
     def _open_shard(self, number: int) -> OpenShard:
         source, part = self._shards[number]
-        shard = OpenShard(self._paths(number), part, source.samples)
+        shard = OpenShard(self._paths(number), part)
         shard.files[0] = self._storage.open(shard.paths[0])
         self._compare(source, self._storage.status(shard.files[0]))
         path, repair = f"{source.index_directory}/{source.fingerprint}{SUFFIX}", f"{self._command} --force"

@@ -100,11 +100,11 @@ def split_evenly(samples: int, size: int) -> list[range]:
 
 
 class OpenShard:
-    """The samples `numbers` of files that have `total` samples."""
+    """The samples `numbers` of these files."""
 
     index: Index  # token files have none
 
-    def __init__(self, paths: list[str], numbers: range, total: int) -> None:
+    def __init__(self, paths: list[str], numbers: range) -> None:
         self.paths, self.numbers = paths, numbers
         self.files: dict[int, Any] = {}  # those that are open
         self.use = ShardUse(len(numbers))

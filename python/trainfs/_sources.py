@@ -8,7 +8,7 @@ import os
 import re
 import stat
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Union
 
 from ._native import raise_if_outage
@@ -36,7 +36,7 @@ def list_files(storage: Storage, root: str, suffixes: tuple[str, ...], warns: bo
             is_wanted = entry.name.lower().endswith(suffixes)
             if entry.is_dir(follow_symlinks=False):
                 prefixes.append(f"{prefix}{entry.name}/")
-            elif (is_wanted or warns) and _leads_to_directory(entry):
+            elif (is_wanted or warns) and holds_for_target(entry.is_dir):
                 links.append(prefix + entry.name)
             elif is_wanted:
                 names.append(prefix + entry.name)
@@ -46,9 +46,10 @@ def list_files(storage: Storage, root: str, suffixes: tuple[str, ...], warns: bo
     return names
 
 
-def _leads_to_directory(entry: Any) -> bool:
+def holds_for_target(test: Callable[..., bool]) -> bool:
+    """Takes `is_dir` or `is_file` of a directory entry. Neither holds for a link that cannot be followed."""
     try:
-        return bool(entry.is_dir(follow_symlinks=True))
+        return test(follow_symlinks=True)
     except OSError as error:
         raise_if_outage(error)
         return False

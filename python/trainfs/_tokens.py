@@ -268,7 +268,7 @@ class TokenDataset(ShardedDataset):
                     "the dataset was opened; run `tfs bucket load` on the directory, and open the dataset again"
                 )
             self._checked.add(file.path)
-        shard = _TokenShard([file.path], part, self._windows(file))
+        shard = _TokenShard([file.path], part)
         shard.source, shard.files[0] = file, self._storage.open(file.path)
         return shard
 

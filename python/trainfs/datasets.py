@@ -22,10 +22,19 @@ from typing import Any
 from ._binary_index import MEMBERS, SUFFIX, Index, convert_json_index, decode_name, members_header
 from ._corpora import JsonlDataset, TarDataset
 from ._dataset import Dataset, OpenShard, ShardedDataset, digest, read_members, unchanged, wanted_types
-from ._native import raise_if_outage
 from ._parquet import ParquetDataset
 from ._shard_writer import ShardWriter
-from ._sources import Paths, absolute, distinct, expand_all, fixed_directory, is_pattern, look_up, open_paths
+from ._sources import (
+    Paths,
+    absolute,
+    distinct,
+    expand_all,
+    fixed_directory,
+    holds_for_target,
+    is_pattern,
+    look_up,
+    open_paths,
+)
 from ._storage import open_storage
 from ._tokens import TokenDataset
 from .volume import Volume
@@ -45,14 +54,6 @@ def _checksum(data: bytes) -> int:
     except ImportError as error:
         raise ImportError("verify=True needs the package xxhash: pip install xxhash") from error
     return int(xxhash.xxh3_64_intdigest(data))
-
-
-def _leads_to_file(entry: Any) -> bool:
-    try:
-        return bool(entry.is_file(follow_symlinks=True))
-    except OSError as error:
-        raise_if_outage(error)
-        return False
 
 
 class FileDataset(_Dataset):
@@ -106,7 +107,7 @@ class FileDataset(_Dataset):
         for entry in self._storage.scandir(os.path.join(self._root, prefix)):
             if entry.is_dir(follow_symlinks=False):
                 yield from self._list(f"{prefix}{entry.name}/", skipped)
-            elif _leads_to_file(entry):
+            elif holds_for_target(entry.is_file):
                 yield prefix + entry.name
             else:
                 skipped.append(prefix + entry.name)
@@ -216,8 +217,7 @@ class ShardDataset(ShardedDataset):
         return [f"{listed['directory']}/{decode_name(tar)}" for tar in listed["tars"]]
 
     def _open_shard(self, number: int) -> OpenShard:
-        samples = self._listed[number]["samples"]
-        shard = OpenShard(self._paths(number), range(samples), samples)
+        shard = OpenShard(self._paths(number), range(self._listed[number]["samples"]))
         shard.index = self._converted.get(number) or self._open_index(number)
         return shard
 
