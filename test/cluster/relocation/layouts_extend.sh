@@ -36,6 +36,26 @@ expect 1 grep -c start= <(layout_of "$mnt/file")
 dd if=model of="$mnt/file" bs=1M skip=70 seek=70 conv=notrunc status=none
 check_and_remove
 
+echo "-- a move whose new OST fills up starts again elsewhere"
+head -c 40M model >small
+dd if=small of="$mnt/file" bs=1M conv=fsync status=none
+source_ost=$(osts_of "$mnt/file")
+find_target() {
+  for target in 0 1 2 3; do
+    [ $target = "$source_ost" ] || [ -z "$(find "$cluster/ost$target/objects" -type f)" ] || return 0
+  done
+  return 1
+}
+"$tfs" migrate -q -W 8 "$mnt/file" &
+mover=$!
+until_true 60 find_target
+dd if=/dev/zero of="$cluster/ost$target/filler" bs=1M status=none 2>/dev/null && fail "the OST did not fill"
+wait $mover
+cmp small "$other/file"
+rm "$mnt/file" "$cluster/ost$target/filler"
+until_true 60 no_objects
+until_true 60 has_room
+
 echo "-- two mounts fill a preallocated file"
 truncate -s 80M "$mnt/file"
 python3 - "$mnt/file" "$other/file" <<'PYTHON'

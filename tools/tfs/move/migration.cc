@@ -30,6 +30,8 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kFirstProgress{500}, kProgressInterval{200};
 constexpr std::chrono::milliseconds kBusyMountDelay{50}, kNoSpaceDelay{1000};
+// By then the MDS has a new report of each OST's free space.
+constexpr std::chrono::milliseconds kSpaceReportDelay{2500};
 // How long after a move its old objects may still count as used space.
 constexpr std::chrono::seconds kSpaceReturnMax{10};
 constexpr std::chrono::seconds kCancelWaitMax{5};
@@ -246,9 +248,14 @@ class Migrator {
     // ENODATA: it has just been released.
     if ((state.error == ESTALE || state.error == ENODATA) && ++task.setbacks <= kSetbacksMax)
       return retry(task, {});
-    if (state.error == ENOSPC && isSpaceComing() &&
-        (task.bytes == 0 || ++task.setbacks <= kSetbacksMax))
+    if (state.error == ENOSPC && task.bytes == 0 && isSpaceComing())
       return retry(task, kNoSpaceDelay);
+    // Others have filled a new OST since its last report. The partial copy is about to be
+    // destroyed.
+    if (state.error == ENOSPC && task.bytes != 0 && ++task.setbacks <= kSetbacksMax) {
+      spaceReturnsUntil_ = Clock::now() + kSpaceReturnMax;
+      return retry(task, kSpaceReportDelay);
+    }
     doneBytes_ += task.plannedBytes;
     if (state.error != 0) {
       failures_.add(task.path, state.error, state.message);
