@@ -79,7 +79,7 @@ void AppendTurns::end(InodeId inode) {
 // ---- when others come, or may have come ----
 
 void AppendTurns::tell(uint16_t mdt, std::function<void()> done) {
-  std::shared_ptr<void> untilTold(nullptr, [done = std::move(done)](void*) { done(); });
+  const Waiter untilTold = makeWaiter(std::move(done));
   std::vector<FileLock> untold;
   {
     std::lock_guard lock(mutex_);
@@ -91,7 +91,7 @@ void AppendTurns::tell(uint16_t mdt, std::function<void()> done) {
   }
   for (auto& lock : untold) {
     mds_.lock(lock, true, [this, inode = lock.inode](Status status) {
-      std::vector<std::shared_ptr<void>> told;
+      std::vector<Waiter> told;
       bool over;
       {
         std::lock_guard lock(mutex_);

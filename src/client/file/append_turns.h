@@ -12,6 +12,7 @@
 #include <mutex>
 #include <vector>
 
+#include "client/base/waiter.h"
 #include "client/cache/coherence.h"
 #include "client/mds/mds_client.h"
 #include "client/records/records.h"
@@ -58,7 +59,7 @@ class AppendTurns {
     bool answered = false;                    // ...and has answered
     bool claimed = false;
     bool over = false;
-    std::vector<std::shared_ptr<void>> untilTold;  // go when the MDS has answered
+    std::vector<Waiter> untilTold;  // go when the MDS has answered
     std::shared_ptr<void> record;                  // until the MDS has released the lock
   };
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "client/base/file_ranges.h"
+#include "client/base/waiter.h"
 #include "client/cache/attribute_view.h"
-#include "client/cache/data_validity.h"
 #include "client/cache/layout_view.h"
 #include "client/cache/read_view.h"
 #include "client/prefetch/read_ahead_state.h"
@@ -101,7 +101,8 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
                      bool retain) {
   const FileRange range{offset, into.size()};
   Pieces fresh;
-  std::shared_ptr<void> waiter;  // answers when the last piece lets go of it
+  Waiter waiter;  // answers when the last piece lets go of it
+  bool hasSources = false;
   std::shared_ptr<RetainedData> retained;
   if (reader != Reader::kDirect && (isOn() || cache_->isOn())) {
     const auto reach = reachOf(*inode, range, reader);
@@ -115,7 +116,9 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
       file->retains = file->shouldRetain(range, reader) && cache_->isOn() && !file->hasWhole();
     }
     if (auto sources = file != nullptr ? plan(*file, range, reach, fresh) : std::nullopt) {
-      waiter.reset(this, [=, this, sources = *sources, answer = std::move(answer)](void*) {
+      hasSources = true;
+      waiter = makeWaiter([this, inode = inode, offset, into, transfer = transfer,
+                           sources = *sources, answer = std::move(answer)] {
         if (!give(sources, answer)) readNow(inode, offset, into, answer, transfer);
       });
       for (const auto& piece : sources->pieces)
@@ -123,7 +126,7 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
     }
     retained = inode->hints.retained;
   }
-  if (!waiter) readNow(inode, offset, into, std::move(answer), transfer);
+  if (!hasSources) readNow(inode, offset, into, std::move(answer), transfer);
   waiter.reset();
   for (const auto& piece : fresh) ask(inode, piece);
   if (retained) MemoryCache::trim(retained->cached);
