@@ -7,7 +7,7 @@
 namespace trainfs::client {
 
 class Client;
-struct Inode;
+class Inode;
 
 // These return the first invariant that does not hold, or an empty text.
 std::string_view brokenInvariant(Inode& inode);

@@ -8,6 +8,7 @@
 
 #include "activity/wire.h"
 #include "client/activity/job_lookup.h"
+#include "client/cache/read_view.h"
 #include "client/disk_cache/disk_cache.h"
 #include "client/mds/mds_question.h"
 #include "process/host_counters.h"
@@ -58,14 +59,13 @@ activity::FileShape shapeOfFile(const Layout& layout, uint64_t sizeBytes) {
 
 // A file that is read to its end is judged by its last component, which holds most of it.
 void describeLayout(Inode& inode, uint64_t lastEnd, activity::FileUse& file) {
-  const MutexLock lock(inode.mutex);
-  if (!inode.layout) return;
-  file.sizeBytes = std::max(inode.present().sizeBytes, lastEnd);
-  file.shape = shapeOfFile(*inode.layout, file.sizeBytes);
-  const auto index =
-      striping::componentAt(*inode.layout, std::max<uint64_t>(file.sizeBytes, 1) - 1);
+  const auto [sizeBytes, layout] = ReadView(inode).sizeAndLayout();
+  if (!layout) return;
+  file.sizeBytes = std::max(sizeBytes, lastEnd);
+  file.shape = shapeOfFile(*layout, file.sizeBytes);
+  const auto index = striping::componentAt(*layout, std::max<uint64_t>(file.sizeBytes, 1) - 1);
   if (!index) return;
-  const auto& chains = inode.layout->components[*index].chains;
+  const auto& chains = layout->components[*index].chains;
   file.stripes = chains.size();
   if (!chains.empty()) file.chain = chains.front();
 }

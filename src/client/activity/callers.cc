@@ -5,6 +5,8 @@
 #include <ctime>
 #include <utility>
 
+#include "trainfs/base/mutex.h"
+
 namespace trainfs::client {
 namespace {
 

@@ -1,6 +1,17 @@
 #include "client/cache/attribute_view.h"
 
+#include <sys/stat.h>
+
+#include "striping/size_rule.h"
+
 namespace trainfs::client {
+namespace {
+
+InodeId coveringDirectoryOf(const InodeState& inode) REQUIRES(inode.mutex) {
+  return S_ISDIR(inode.attributes.mode) ? inode.id : inode.lease;
+}
+
+}  // namespace
 
 Attributes AttributeView::lastKnown() const {
   const MutexLock lock(inode_.mutex);
@@ -78,6 +89,39 @@ bool AttributeView::copyTo(Node& node) const {
   const MutexLock lock(inode_.mutex);
   node = {.attributes = inode_.attributes, .layout = inode_.layout, .lease = inode_.lease};
   return inode_.isCached();
+}
+
+CachedAttributes AttributeView::tryCache(const Coherence& coherence) const {
+  const MutexLock lock(inode_.mutex);
+  if (!inode_.hasValidSize() || !coherence.mayCache()) return {.isOvertaken = inode_.overtaken()};
+  return {.taken = Inodes::Taken{inode_.present(), true, inode_.changedAt}};
+}
+
+InodeId AttributeView::coveringDirectory() const {
+  const MutexLock lock(inode_.mutex);
+  return coveringDirectoryOf(inode_);
+}
+
+std::optional<LocalChangeBasis> AttributeView::localChangeBasis(InodeId directory) const {
+  const MutexLock lock(inode_.mutex);
+  if (!inode_.hasValidSize() || coveringDirectoryOf(inode_) != directory) return std::nullopt;
+  return LocalChangeBasis{inode_.attributes, inode_.layout, inode_.lease, inode_.present().ctime};
+}
+
+std::optional<Inodes::Taken> AttributeView::serveLookup(InodeId directory, bool mustHoldOpen) {
+  const MutexLock lock(inode_.mutex);
+  if (!inode_.hasValidSize() || (mustHoldOpen && !S_ISDIR(inode_.attributes.mode)))
+    return std::nullopt;
+  inode_.recent = true;
+  inode_.parent = directory;
+  return Inodes::Taken{inode_.present(), true, inode_.changedAt};
+}
+
+void AttributeView::adjustMutationReply(Inodes::Taken& taken) const {
+  const MutexLock lock(inode_.mutex);
+  taken.current &= inode_.lookups == 0;
+  if (S_ISREG(taken.attributes.mode) && !taken.estimated)
+    striping::takeLaterSize(taken.attributes, inode_.present());
 }
 
 }  // namespace trainfs::client

@@ -4,7 +4,7 @@
 
 namespace trainfs::client {
 
-std::unique_ptr<CompactInode> CompactInode::of(const Inode& inode, SharedValues& values) {
+std::unique_ptr<CompactInode> CompactInode::of(const InodeState& inode, SharedValues& values) {
   if (!inode.inTable || !inode.isCached() || inode.attributes.links == 0 || inode.isUnmeasured())
     return nullptr;
   auto compact = std::make_unique<CompactInode>();
@@ -21,7 +21,7 @@ std::unique_ptr<CompactInode> CompactInode::of(const Inode& inode, SharedValues&
   return compact;
 }
 
-void CompactInode::restore(Inode& inode) {
+void CompactInode::restore(InodeState& inode) {
   inode.inTable = inode.known = inode.kept = inode.recent = true;
   inode.attributes = attributes;
   inode.parent = parent;

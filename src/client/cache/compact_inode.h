@@ -14,17 +14,17 @@ namespace trainfs::client {
 
 struct CompactInode {
   // Returns null if the inode's state may not be cached.
-  static std::unique_ptr<CompactInode> of(const Inode& inode, SharedValues& values)
+  static std::unique_ptr<CompactInode> of(const InodeState& inode, SharedValues& values)
       REQUIRES(inode.mutex);
   // Moves the state into a new Inode whose stamps are set.
-  void restore(Inode& inode) REQUIRES(inode.mutex);
+  void restore(InodeState& inode) REQUIRES(inode.mutex);
 
   Attributes attributes;
   InodeId parent;
   std::shared_ptr<const Layout> layout;
   std::shared_ptr<const std::string> data;
   std::shared_ptr<const std::string> linkTarget;
-  Inode::Acls acls;
+  InodeState::Acls acls;
 };
 
 }  // namespace trainfs::client

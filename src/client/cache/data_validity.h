@@ -11,7 +11,8 @@ namespace trainfs::client {
 
 // A cache notes the version before it requests data, and serves that data only while this returns
 // the same version. Nothing: the data may be changing.
-inline std::optional<DataVersion> cacheableVersion(const Inode& inode, const Coherence& coherence)
+inline std::optional<DataVersion> cacheableVersion(const InodeState& inode,
+                                                   const Coherence& coherence)
     REQUIRES(inode.mutex) {
   // An exclusive operation has changed the version by the time that it ends.
   if (!inode.isCached() || inode.overtaken() || inode.cutUnknown || !inode.access->admitsShared() ||

@@ -48,4 +48,20 @@ void HandleView::failAll() {
   ++inode_.failedChecks;
 }
 
+HandleStart HandleView::beginHandle() {
+  const MutexLock lock(inode_.mutex);
+  HandleStart start{.mark = inode_.losses.newMark(),
+                    .losses = inode_.losses.count(),
+                    .failedChecks = inode_.failedChecks,
+                    .flags = inode_.attributes.flags};
+  if (inode_.open.handles() == 1) inode_.failedCheck = {};
+  return start;
+}
+
+HandleRecordBasis HandleView::recordBasis(const Losses::Mark& mark) const {
+  const MutexLock lock(inode_.mutex);
+  return {
+      .lossMark = *mark, .settings = inode_.attributes.settings, .flags = inode_.attributes.flags};
+}
+
 }  // namespace trainfs::client

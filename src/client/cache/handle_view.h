@@ -6,9 +6,22 @@
 
 namespace trainfs::client {
 
-class HandleView {
+// The state of an inode when a handle was opened.
+struct HandleStart {
+  Losses::Mark mark;
+  uint64_t losses = 0;
+  uint32_t failedChecks = 0, flags = 0;
+};
+
+// The part of a handle's restart record that the inode's mutex guards.
+struct HandleRecordBasis {
+  uint64_t lossMark = 0, settings = 0;
+  uint32_t flags = 0;
+};
+
+class HandleView : InodeView {
  public:
-  explicit HandleView(Inode& inode) : inode_(inode) {}
+  explicit HandleView(Inode& inode) : InodeView(inode) {}
 
   bool hasHandles() const;
   bool hasSeveralHandles() const;
@@ -20,9 +33,9 @@ class HandleView {
   void dropUse(bool mappable, bool executing);
   // The open handles may have read data that has failed its check; see EarlyReads.
   void failAll();
-
- private:
-  Inode& inode_;
+  // For a handle that is already counted. If it is the only one, the record of failAll() ends.
+  HandleStart beginHandle();
+  HandleRecordBasis recordBasis(const Losses::Mark& mark) const;
 };
 
 }  // namespace trainfs::client

@@ -1,8 +1,9 @@
 // Acknowledged writes that an OST does not have yet: one range within one aligned MiB of an object.
-// WriteBack owns it, under the inode's mutex.
+// WriteBack owns it, and changes it through BufferView.
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <vector>
 
@@ -21,6 +22,16 @@ inline uint64_t objectEndOf(const ObjectExtent& extent) {
 inline bool overlapInObject(const ObjectExtent& one, const ObjectExtent& other) {
   return one.object == other.object && one.objectOffsetBytes < objectEndOf(other) &&
          other.objectOffsetBytes < objectEndOf(one);
+}
+
+inline constexpr uint64_t kHeldWindowBytes = WriteBuffers::kBytes;
+
+inline uint64_t heldWindowOf(const ObjectExtent& extent) {
+  return extent.objectOffsetBytes / kHeldWindowBytes * kHeldWindowBytes;
+}
+
+inline bool shareHeldWindow(const ObjectExtent& one, const ObjectExtent& other) {
+  return one.object == other.object && heldWindowOf(one) == heldWindowOf(other);
 }
 
 struct HeldWrite {
@@ -43,5 +54,10 @@ struct HeldWrite {
   std::vector<Waiter> awaitedBy = {};  // each goes on with its last reference
   Recorded<ChangeRecord> record = {};                 // ends before the buffer is used again
 };
+using HeldWrites = std::list<HeldWrite>;  // of one file, oldest first
+
+inline void stopGathering(HeldWrite& write) {
+  if (write.state == HeldWrite::State::kGathering) write.state = HeldWrite::State::kReady;
+}
 
 }  // namespace trainfs::client

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "client/base/realtime.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
@@ -11,8 +12,17 @@ namespace trainfs::client {
 namespace {
 
 // The layout lists the object of a buffered first write only after the OST's reply.
-bool hasOrCreatesObjects(const Inode& inode) REQUIRES(inode.mutex) {
+bool hasOrCreatesObjects(const InodeState& inode) REQUIRES(inode.mutex) {
   return inode.layout && (!inode.held.empty() || striping::anyExists(*inode.layout));
+}
+
+// Every modification must change the mtime, because disk caches rely on that. noteWritten() would
+// ignore the time of a clock that is behind.
+Time modificationTime(const Attributes& recorded) {
+  const Time now = realtime();
+  if (now > recorded.mtime || recorded.mtime > recorded.ctime) return now;
+  if (recorded.mtime.nanoseconds == 999'999'999) return {recorded.mtime.seconds + 1, 0};
+  return {recorded.mtime.seconds, recorded.mtime.nanoseconds + 1};
 }
 
 }  // namespace
@@ -44,12 +54,12 @@ void Unreported::noteSet(bool size, uint64_t now) {
   if (endBytes == 0 || settings + 1 == now) settings = now;
 }
 
-bool Inode::overtaken() const {
+bool InodeState::overtaken() const {
   return unreported.overtaken() ||
          (unreported.endBytes != 0 && unreported.settings < attributes.settings);
 }
 
-Attributes Inode::withUnreported(Attributes result) const {
+Attributes InodeState::withUnreported(Attributes result) const {
   if (lastRead.at && lastRead.settings == result.settings)
     result.atime = std::max(result.atime, *lastRead.at);
   bool current = unreported.settings >= result.settings;
@@ -64,18 +74,18 @@ Attributes Inode::withUnreported(Attributes result) const {
   return result;
 }
 
-bool Inode::isUnmeasured() const {
+bool InodeState::isUnmeasured() const {
   return !allocation.isDense() &&
          (attributes.usedBytes == 0 || !allocation.isMeasured(unreported.changes)) &&
          hasOrCreatesObjects(*this);
 }
 
-bool Inode::isInLayout(const ObjectId& object) const {
+bool InodeState::isInLayout(const ObjectId& object) const {
   return layout && object.component < layout->components.size() &&
          object.generation == layout->generation;
 }
 
-void Inode::noteExisting(const ObjectId& object) {
+void InodeState::noteExisting(const ObjectId& object) {
   if (!isInLayout(object) || striping::exists(*layout, object)) return;
   auto extended = std::make_shared<Layout>(*layout);
   extended->components[object.component].exists[object.stripe] = true;
@@ -83,14 +93,35 @@ void Inode::noteExisting(const ObjectId& object) {
   unreported.exists.emplace_back(object.component, object.stripe);
 }
 
-void Inode::recordUnreported() {
+std::vector<ObjectRef> InodeState::objects(bool onlyExisting) const {
+  std::vector<ObjectRef> refs;
+  if (!layout) return refs;
+  for (const auto& placed : striping::objectsOf(id, *layout, onlyExisting))
+    refs.push_back({placed.object, placed.chain});
+  return refs;
+}
+
+bool InodeState::noteWrite(const PlannedWrite& write) {
+  const bool first = !unreported.any();
+  allocation.noteWrite(write.range, present().sizeBytes);
+  unreported.add(write.settings, write.range.endBytes(), modificationTime(attributes));
+  recordUnreported();
+  return first;
+}
+
+void InodeState::noteModified() {
+  unreported.add(attributes.settings, 0, modificationTime(attributes));
+  recordUnreported();
+}
+
+void InodeState::recordUnreported() {
   if (!unreported.any())
     unreportedRecord = {};
   else if (!unreportedRecord)
     unreportedRecord = {records, ChangeRecord{id, ChangeRecord::Stage::kUnreported}};
 }
 
-ReportOp Inode::report() const {
+ReportOp InodeState::report() const {
   bool written = unreported.endBytes != 0 || unreported.mtime != Time{};
   return {.inode = id,
           .sizeBytes = unreported.endBytes,
@@ -104,7 +135,7 @@ ReportOp Inode::report() const {
           .generation = layout ? layout->generation : 0};
 }
 
-Forgotten::Past Inode::takePast() {
+Forgotten::Past InodeState::takePast() {
   if (known && attributes.links == 0) return {};
   return unsynced.takePast(losses);
 }

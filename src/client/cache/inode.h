@@ -4,9 +4,9 @@
 #pragma once
 
 #include <atomic>
-#include <list>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -80,13 +80,18 @@ struct ReadHints {
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
   // Of a directory: no other client had a delegation of it when it was last listed.
   std::atomic<bool> isSoleClient{false};
-  // These two are under the inode's mutex.
-  uint32_t readBytes = 0;   // of a small file, see OpenAhead
-  bool wantsPages = false;  // it, or the files in it: see Streaming
 };
 
-struct Inode {
-  explicit Inode(InodeId inode, RecordFile* file = nullptr, LossLedger* ledger = nullptr)
+// A write to the OSTs, as it was planned.
+struct PlannedWrite {
+  std::span<const WritePiece> pieces;
+  FileRange range;
+  uint64_t settings = 0;  // Attributes::settings
+};
+
+// The members of an Inode. Only Inodes and the views can get at the mutex and what it guards.
+struct InodeState {
+  explicit InodeState(InodeId inode, RecordFile* file = nullptr, LossLedger* ledger = nullptr)
       : id(inode), records(file), losses(file, inode, ledger) {}
   const InodeId id;
   RecordFile* const records;  // null: no other process will take over
@@ -109,6 +114,7 @@ struct Inode {
   bool inTable GUARDED_BY(mutex) = false;
   // Something was told of it since Inodes looked for unused ones.
   bool recent GUARDED_BY(mutex) = false;
+  uint32_t readBytes GUARDED_BY(mutex) = 0;  // of a small file, see OpenAhead
   // The directory by whose delegation this client, and the kernel, may keep the file's data until
   // it is recalled. None: others may be writing it.
   InodeId lease;
@@ -137,7 +143,7 @@ struct Inode {
 
   Unreported unreported;
   Recorded<ChangeRecord> unreportedRecord GUARDED_BY(mutex);
-  std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of
+  HeldWrites held;  // all of them are unreported: a report waits for what it tells of
   QuotaRooms::Taken taken GUARDED_BY(mutex);
   Allocation allocation GUARDED_BY(mutex);
   SyncState unsynced GUARDED_BY(mutex);
@@ -148,6 +154,7 @@ struct Inode {
   bool truncating GUARDED_BY(mutex) = false;
   // A truncation failed that may still be done.
   bool cutUnknown GUARDED_BY(mutex) = false;
+  bool wantsPages GUARDED_BY(mutex) = false;  // it, or the files in it: see Streaming
 
   // The attributes and the layout are true until the MDS recalls them.
   bool isCached() const REQUIRES(mutex) { return known && kept; }
@@ -172,6 +179,15 @@ struct Inode {
   void noteExisting(const ObjectId& object) REQUIRES(mutex);
   // False also if the file has got another layout since a write to the object was planned.
   bool isInLayout(const ObjectId& object) const REQUIRES(mutex);
+  // The objects of the file's layout; with `onlyExisting`, those that are known to exist.
+  std::vector<ObjectRef> objects(bool onlyExisting) const REQUIRES(mutex);
+  // True: nothing else is unreported.
+  bool noteWrite(const PlannedWrite& write) REQUIRES(mutex);
+  void noteModified() REQUIRES(mutex);  // no data was written
+  // The MDS has sent a quota grant, which accounts for `reported` bytes of `taken`.
+  void noteRoom(QuotaRooms& rooms, uint64_t room, uint64_t reported = 0) REQUIRES(mutex) {
+    rooms.told(taken, QuotaRooms::ownersOf(attributes), reported, room);
+  }
   // Call it when Unreported::any() may have changed.
   void recordUnreported() REQUIRES(mutex);
   // What was written here and the MDS does not know.
@@ -191,6 +207,34 @@ struct Inode {
   // present() needs no request while the lease lasts.
   bool hasValidSize() const REQUIRES(mutex) { return isCached() && !truncating && !overtaken(); }
 };
+
+// Only the members that need no mutex are public.
+class Inode : private InodeState {
+ public:
+  using InodeState::InodeState;
+
+  using InodeState::access;
+  using InodeState::failedChecks;
+  using InodeState::hasUncheckedReads;
+  using InodeState::hints;
+  using InodeState::id;
+  using InodeState::records;
+  using InodeState::shownSizeBytes;
+  using InodeState::syncs;
+  using InodeState::writes;
+
+ private:
+  friend class Inodes;
+  friend class InodeView;
+};
 using InodePtr = std::shared_ptr<Inode>;
+
+// The base of the views, which all belong in this folder. Each has the operations of one concern.
+class InodeView {
+ protected:
+  explicit InodeView(Inode& inode) : inode_(inode) {}
+
+  InodeState& inode_;
+};
 
 }  // namespace trainfs::client

@@ -38,7 +38,7 @@ bool isNewer(const Layout* layout, const Layout* other) {
 }
 
 // Within a generation chains are only added: an answer that lacks some is older than they are.
-std::shared_ptr<const Layout> layoutKnowing(const Inode& inode, const Node& node) {
+std::shared_ptr<const Layout> layoutKnowing(const InodeState& inode, const Node& node) {
   auto layout = node.layout;
   auto* known = inode.layout.get();
   if (isNewer(known, layout.get())) return inode.layout;
@@ -54,7 +54,7 @@ std::shared_ptr<const Layout> layoutKnowing(const Inode& inode, const Node& node
 }
 
 // Applies to every reply, even one whose attributes are too old to be used.
-void takeNewerLayout(Inode& inode, const Node& node) REQUIRES(inode.mutex) {
+void takeNewerLayout(InodeState& inode, const Node& node) REQUIRES(inode.mutex) {
   if (node.paused) inode.layoutGuard.doubt();
   if (!isNewer(node.layout.get(), inode.layout.get())) return;
   if (inode.layout->generation < node.layout->generation) {

@@ -64,4 +64,23 @@ uint64_t LayoutView::stripeWidthAt(uint64_t offsetBytes) const {
   return 0;
 }
 
+std::vector<ObjectRef> LayoutView::objects(bool onlyExisting) const {
+  const MutexLock lock(inode_.mutex);
+  return inode_.objects(onlyExisting);
+}
+
+EarlyReadPlan LayoutView::planEarlyRead(FileRange range, uint64_t verifiedFirstBytesMax) {
+  const MutexLock lock(inode_.mutex);
+  const uint64_t sizeBytes = inode_.present().sizeBytes;
+  // A writer could store unverified bytes, through a mapping or a partly written page.
+  if (!inode_.isReleased() || inode_.open.hasWriters() || sizeBytes <= verifiedFirstBytesMax ||
+      range.endBytes() >= sizeBytes)
+    return {};
+  // The file has been released again since, possibly with other data.
+  if (inode_.arrived && inode_.arrived->layout->generation <= inode_.layout->generation)
+    inode_.arrived = nullptr;
+  const auto missing = inode_.arrived ? inode_.arrived->firstMissing(range) : range.offsetBytes;
+  return {missing ? nullptr : inode_.arrived, missing};
+}
+
 }  // namespace trainfs::client

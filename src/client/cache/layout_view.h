@@ -12,9 +12,14 @@ namespace trainfs::client {
 // As an errno, from the MDS and from the classes of FileIo: the call needs a restore first.
 inline constexpr int kFileIsReleased = ENODATA;
 
-class LayoutView {
+struct EarlyReadPlan {
+  ArrivedPtr arrived = nullptr;                  // EarlyReads::read() can serve it
+  std::optional<uint64_t> missingOffsetBytes{};  // otherwise, for FileRestores::wait()
+};
+
+class LayoutView : InodeView {
  public:
-  explicit LayoutView(Inode& inode) : inode_(inode) {}
+  explicit LayoutView(Inode& inode) : InodeView(inode) {}
 
   // Null if it is not known.
   std::shared_ptr<const Layout> current() const;
@@ -32,9 +37,10 @@ class LayoutView {
   void deferExtension(std::chrono::nanoseconds delay);
   // In bytes. 0: the file is not striped there.
   uint64_t stripeWidthAt(uint64_t offsetBytes) const;
-
- private:
-  Inode& inode_;
+  // With `onlyExisting`, those that are known to exist.
+  std::vector<ObjectRef> objects(bool onlyExisting) const;
+  // Empty if the read has to wait for the whole restore.
+  EarlyReadPlan planEarlyRead(FileRange range, uint64_t verifiedFirstBytesMax);
 };
 
 }  // namespace trainfs::client

@@ -6,9 +6,9 @@
 
 namespace trainfs::client {
 
-class LossView {
+class LossView : InodeView {
  public:
-  explicit LossView(Inode& inode) : inode_(inode) {}
+  explicit LossView(Inode& inode) : InodeView(inode) {}
 
   void add(Errno error);
   void addForHandles();
@@ -23,9 +23,6 @@ class LossView {
   void noteTold(uint64_t* told);
   // The directory below which a name of the inode may be lost, or kNoInode.
   InodeId scopeOfLostNames(LossLedger& ledger, InodeId root) const;
-
- private:
-  Inode& inode_;
 };
 
 }  // namespace trainfs::client

@@ -70,4 +70,41 @@ bool OpenView::wasShared() const {
   return inode_.open.wasShared();
 }
 
+void OpenView::noteOpened(bool writing, const Node& node, QuotaRooms& rooms) {
+  const MutexLock lock(inode_.mutex);
+  if (writing) inode_.open.raiseTo(OpenState::Told::kMarked);
+  // If a recall has overtaken the reply, writes must still be timed after the recorded mtime.
+  if (writing && !inode_.known && node.attributes.ctime >= inode_.attributes.ctime) {
+    inode_.attributes.mtime = node.attributes.mtime;
+    inode_.attributes.ctime = node.attributes.ctime;
+  }
+  if (writing) inode_.noteRoom(rooms, node.room);
+  if (!inode_.unreported.any()) inode_.allocation.adopt(inode_.attributes);
+}
+
+void OpenView::noteReplaced(Inodes& inodes) {
+  const MutexLock lock(inode_.mutex);
+  inode_.open.setOrphan(true);
+  inode_.invalidate(inodes.tick());
+}
+
+bool OpenView::beginRelease(QuotaRooms& rooms) {
+  const MutexLock lock(inode_.mutex);
+  if (!inode_.open.needsRelease()) return false;
+  inode_.open.beginRelease();
+  rooms.drop(inode_.taken);
+  return true;
+}
+
+void OpenView::noteCreated(const CreateOp& op, const Outcome& outcome, QuotaRooms& rooms) {
+  const MutexLock lock(inode_.mutex);
+  inode_.parent = op.parent;
+  inode_.unsynced.notePastKnown();
+  inode_.open.noteCreated(op.opening == Opening::kWriting, op.unnamed, outcome.local);
+  if (outcome.local)
+    rooms.limit(QuotaRooms::ownersOf(inode_.attributes), outcome.node->room);
+  else
+    inode_.noteRoom(rooms, outcome.node->room);
+}
+
 }  // namespace trainfs::client

@@ -6,6 +6,15 @@
 #include "striping/layout.h"
 
 namespace trainfs::client {
+namespace {
+
+// Data that is only on the MDT comes with the lookup.
+bool isSmallWithObjects(const InodeState& inode, uint64_t bytesMax) REQUIRES(inode.mutex) {
+  return inode.attributes.sizeBytes <= bytesMax && inode.layout &&
+         striping::anyExists(*inode.layout);
+}
+
+}  // namespace
 
 void ReadView::forgetAccessTime() {
   const MutexLock lock(inode_.mutex);
@@ -49,12 +58,12 @@ uint64_t ReadView::smallFileBytes(uint64_t bytesMax, const Coherence& coherence)
 
 bool ReadView::wantsPages() const {
   const MutexLock lock(inode_.mutex);
-  return inode_.hints.wantsPages;
+  return inode_.wantsPages;
 }
 
 InodeId ReadView::markWantsPages() {
   const MutexLock lock(inode_.mutex);
-  inode_.hints.wantsPages = true;
+  inode_.wantsPages = true;
   return inode_.parent;
 }
 
@@ -64,6 +73,49 @@ InodeId ReadView::parentIfDataIsOnMdt() const {
       striping::bytesOnMdt(*inode_.layout, {0, 1}) != 0)
     return inode_.parent;
   return kNoInode;
+}
+
+std::optional<StampBasis> ReadView::stampBasis(const Coherence& coherence,
+                                               const DataTags& tags) const {
+  const MutexLock lock(inode_.mutex);
+  const bool hasStamp = inode_.isLent() && !inode_.isWrittenHere() && inode_.layout;
+  if (!hasStamp || !cacheableVersion(inode_, coherence)) return std::nullopt;
+  return StampBasis{
+      .attributes = inode_.attributes,
+      .layoutGeneration = inode_.layout->generation,
+      .bytesOnMdt = striping::bytesOnMdt(*inode_.layout, {0, inode_.attributes.sizeBytes}),
+      .tag = tags.ofFile(inode_.id, *inode_.layout),
+      .changedAt = inode_.changedAt};
+}
+
+bool ReadView::needsAttributesForStamp() const {
+  const MutexLock lock(inode_.mutex);
+  return !inode_.known && !inode_.open.hasWriters();
+}
+
+WhollyRead ReadView::countSmallRead(size_t bytes, uint64_t fileBytesMax) {
+  const MutexLock lock(inode_.mutex);
+  if (!isSmallWithObjects(inode_, fileBytesMax)) return {};
+  inode_.readBytes += bytes;
+  if (inode_.readBytes < inode_.attributes.sizeBytes) return {};
+  inode_.readBytes = 0;
+  return {inode_.parent, inode_.attributes.sizeBytes};
+}
+
+std::optional<uint64_t> ReadView::sizeIfSmall(uint64_t bytesMax) const {
+  const MutexLock lock(inode_.mutex);
+  if (!isSmallWithObjects(inode_, bytesMax)) return std::nullopt;
+  return inode_.attributes.sizeBytes;
+}
+
+std::optional<StreamingBasis> ReadView::streamingBasis() const {
+  const MutexLock lock(inode_.mutex);
+  if (inode_.wantsPages || !inode_.layout) return std::nullopt;
+  return StreamingBasis{.sizeBytes = inode_.present().sizeBytes,
+                        .streamedBytes = inode_.hints.streamedBytes,
+                        .handles = inode_.open.handles(),
+                        .layout = inode_.layout,
+                        .parent = inode_.parent};
 }
 
 }  // namespace trainfs::client

@@ -35,4 +35,16 @@ void RecoveryView::adoptAllocation() {
   inode_.allocation.adopt(inode_.attributes);
 }
 
+void RecoveryView::inheritLoss(const LossRecord& record) {
+  const MutexLock lock(inode_.mutex);
+  inode_.losses.inherit(record);
+}
+
+void RecoveryView::inheritUnsynced(const UnsyncedRecord& record) {
+  const MutexLock lock(inode_.mutex);
+  const ObjectId object{record.inode, record.generation, static_cast<uint8_t>(record.component),
+                        record.stripe};
+  inode_.noteUnsynced({object, record.chain}, record.verifier);
+}
+
 }  // namespace trainfs::client

@@ -6,9 +6,9 @@
 
 namespace trainfs::client {
 
-class RecoveryView {
+class RecoveryView : InodeView {
  public:
-  explicit RecoveryView(Inode& inode) : inode_(inode) {}
+  explicit RecoveryView(Inode& inode) : InodeView(inode) {}
 
   // The next report makes the MDS get the size from the OSTs.
   void forgetSize();
@@ -17,9 +17,8 @@ class RecoveryView {
   // Sets `ticket`, which must be null.
   void inheritWriter(LayoutGuard::Ticket& ticket);
   void adoptAllocation();
-
- private:
-  Inode& inode_;
+  void inheritLoss(const LossRecord& record);
+  void inheritUnsynced(const UnsyncedRecord& record);
 };
 
 }  // namespace trainfs::client

@@ -52,6 +52,7 @@ LocalUse ReportView::measureLocally() const {
 ReportBasis ReportView::beginReport(bool stillWriting, ReportOp& op) {
   const MutexLock lock(inode_.mutex);
   ReportBasis basis;
+  basis.stillWriting = stillWriting;
   basis.marked = inode_.open.told() == OpenState::Told::kMarked;
   if (!stillWriting) inode_.open.lowerTo(OpenState::Told::kWriting);
   op = inode_.report();
@@ -65,6 +66,50 @@ ReportBasis ReportView::beginReport(bool stillWriting, ReportOp& op) {
 bool ReportView::isOvertaken() const {
   const MutexLock lock(inode_.mutex);
   return inode_.overtaken();
+}
+
+Status ReportView::endReport(const ReportBasis& basis, Measured measured,
+                             const Result<Outcome>& outcome, Inodes& inodes, QuotaRooms& rooms) {
+  const MutexLock lock(inode_.mutex);
+  const bool gone = !outcome;
+  // With a writer it cannot be gone: the MDS does not know of this writer, and will not be
+  // told the size.
+  // But that writer may be a new open, after the mark has ended in order: the last report can
+  // overtake an urgent one, and a resumption omits a closed file that has nothing to report.
+  const bool isCovered =
+      inode_.unreported.reported >= basis.upTo && (basis.hadChanges || !basis.stillWriting);
+  const bool wasOvertaken = basis.stillWriting && inode_.open.told() != OpenState::Told::kMarked;
+  const bool unknown =
+      gone && basis.marked && inode_.open.hasWriters() && !isCovered && !wasOvertaken;
+  if (unknown) inode_.losses.add();
+  inode_.unreported.noteReported(basis.upTo);
+  inode_.recordUnreported();
+  if (outcome && outcome->node) {
+    // takeChange() has ignored this reply, which may come from a leader whose clock is behind.
+    if (outcome->node->attributes.ctime < inode_.attributes.ctime) inode_.known = false;
+    // It does not count where others have set the size meanwhile.
+    if (outcome->node->attributes.usedBytes == measured.usedBytes)
+      inode_.allocation.noteMeasured(measured.changes);
+    inode_.noteRoom(rooms, outcome->node->room, basis.takenBytes);
+  }
+  // Not earlier: a restarted MDS must learn of every writer whose last report it may lack.
+  if (!basis.stillWriting) inode_.open.lowerTo(OpenState::Told::kOpen);
+  // During a truncation the reply has no size.
+  if (gone || !outcome->node) inode_.invalidate(inodes.tick());
+  if (unknown) return Errno(EIO);
+  return Done{};
+}
+
+bool ReportView::loseSession(QuotaRooms& rooms) {
+  const MutexLock lock(inode_.mutex);
+  inode_.open.setOrphan(false);
+  rooms.drop(inode_.taken);
+  auto& unreported = inode_.unreported;
+  if (!unreported.any()) return false;
+  inode_.losses.addForHandles();  // the MDS recovers the size from the OSTs
+  unreported = {.changes = unreported.changes, .reported = unreported.changes};
+  inode_.recordUnreported();
+  return true;
 }
 
 }  // namespace trainfs::client

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "client/cache/inode.h"
+#include "client/cache/inodes.h"
 
 namespace trainfs::client {
 
@@ -15,13 +16,13 @@ struct LocalUse {
 struct ReportBasis {
   uint64_t upTo = 0;        // Unreported::changes
   uint64_t takenBytes = 0;  // of the quota grant
-  bool marked = false, hadChanges = false;
+  bool marked = false, hadChanges = false, stillWriting = false;
   Misplaced lost;  // buffered writes were lost with a session, so the size is wrong
 };
 
-class ReportView {
+class ReportView : InodeView {
  public:
-  explicit ReportView(Inode& inode) : inode_(inode) {}
+  explicit ReportView(Inode& inode) : InodeView(inode) {}
 
   void noteLastReportFailed();
   ReportOp current() const;
@@ -33,11 +34,13 @@ class ReportView {
   LocalUse measureLocally() const;
   // Sets `op`.
   ReportBasis beginReport(bool stillWriting, ReportOp& op);
-  // See Inode::overtaken().
+  // See InodeState::overtaken().
   bool isOvertaken() const;
-
- private:
-  Inode& inode_;
+  // `outcome` is a reply whose node Inodes has taken, or says that the file is gone.
+  Status endReport(const ReportBasis& basis, Measured measured, const Result<Outcome>& outcome,
+                   Inodes& inodes, QuotaRooms& rooms);
+  // The session was evicted. Returns true if changes were unreported.
+  bool loseSession(QuotaRooms& rooms);
 };
 
 }  // namespace trainfs::client

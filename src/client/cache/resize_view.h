@@ -12,9 +12,9 @@ struct PunchPlan {
   bool isShared = false;
 };
 
-class ResizeView {
+class ResizeView : InodeView {
  public:
-  explicit ResizeView(Inode& inode) : inode_(inode) {}
+  explicit ResizeView(Inode& inode) : InodeView(inode) {}
 
   void beginTruncation();
   void endTruncation(bool succeeded);
@@ -34,9 +34,6 @@ class ResizeView {
   void notePunched(const std::vector<ObjectExtent>& extents, const Result<Verifiers>& verifiers);
   // As noteSet(), for a queued change, which never sets the size.
   void noteSetLocally(const SetAttrOp& op, uint64_t settings);
-
- private:
-  Inode& inode_;
 };
 
 }  // namespace trainfs::client

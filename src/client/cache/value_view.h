@@ -8,9 +8,9 @@
 
 namespace trainfs::client {
 
-class ValueView {
+class ValueView : InodeView {
  public:
-  explicit ValueView(Inode& inode) : inode_(inode) {}
+  explicit ValueView(Inode& inode) : InodeView(inode) {}
 
   // Null if the MDS must be asked.
   std::shared_ptr<const std::string> linkTarget(const Coherence& coherence) const;
@@ -19,9 +19,6 @@ class ValueView {
   std::shared_ptr<const std::string> acl(AclBits which, const Coherence& coherence) const;
   // Does nothing if the inode has changed since `askedAt`.
   void keepAcl(AclBits which, const std::string& value, Instant askedAt, SharedValues& values);
-
- private:
-  Inode& inode_;
 };
 
 }  // namespace trainfs::client

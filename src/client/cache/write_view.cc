@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "striping/layout.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::client {
 
@@ -72,6 +74,52 @@ bool WriteView::isNewAndEmpty() const {
   const MutexLock lock(inode_.mutex);
   return inode_.open.hasWriters() && inode_.present().sizeBytes == 0 && inode_.layout &&
          inode_.layout->generation <= 1;
+}
+
+StoredWrite WriteView::noteStored(const PlannedWrite& write, const Verifiers& verifiers,
+                                  bool killPrivileges) {
+  const MutexLock lock(inode_.mutex);
+  const bool first = inode_.noteWrite(write);
+  const bool privileged = killPrivileges && (inode_.attributes.mode & (S_ISUID | S_ISGID)) != 0;
+  inode_.unreported.killPrivileges |= privileged;
+  for (size_t i = 0; i < write.pieces.size(); ++i) {
+    const ObjectExtent& extent = write.pieces[i].extent;
+    inode_.noteUnsynced({extent.object, extent.chain}, verifiers[i]);
+    inode_.noteExisting(extent.object);
+  }
+  return {.isFirstChange = first, .clearsPrivileges = privileged};
+}
+
+void WriteView::noteModified() {
+  const MutexLock lock(inode_.mutex);
+  inode_.noteModified();
+}
+
+std::optional<std::vector<ObjectRef>> WriteView::takeUnfenced() {
+  const MutexLock lock(inode_.mutex);
+  if (inode_.open.hasWriters() || !inode_.layout || !inode_.unsynced.takeUnfenced())
+    return std::nullopt;
+  return inode_.objects(/*onlyExisting=*/false);
+}
+
+void WriteView::noteSynced(const UnsyncedObjects& objects, const Result<Verifiers>& verifiers,
+                           const Forgotten& forgotten) {
+  const MutexLock lock(inode_.mutex);
+  if (verifiers) inode_.unsynced.notePastKnown();
+  size_t i = 0;
+  for (auto& [object, change] : objects) {
+    bool known = change.verifier != 0;  // else it was written before the inode was cached
+    // Such an object may be among those that Forgotten had no space for.
+    uint64_t expected = known ? change.verifier : forgotten.dropped(change.chain);
+    if (!verifiers && known) {
+      inode_.unsynced.putBack(object, change, inode_.losses);
+    } else if (verifiers && expected != 0 && expected != (*verifiers)[i]) {
+      spdlog::error("file {:x}: object {}: the OSS lost data that was written but not yet synced",
+                    inode_.id.value, objectIdHex(object));
+      inode_.losses.add();
+    }
+    ++i;
+  }
 }
 
 }  // namespace trainfs::client

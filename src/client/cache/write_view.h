@@ -14,9 +14,14 @@ struct WriteBasis {
   bool mayExtend = false, cutUnknown = false;
 };
 
-class WriteView {
+struct StoredWrite {
+  bool isFirstChange = false;     // nothing else is unreported
+  bool clearsPrivileges = false;  // the next report clears a set-ID bit
+};
+
+class WriteView : InodeView {
  public:
-  explicit WriteView(Inode& inode) : inode_(inode) {}
+  explicit WriteView(Inode& inode) : InodeView(inode) {}
 
   bool hasBufferedWrites() const;
   // Charges a write to the quota grant. False: the grant is too small.
@@ -35,9 +40,16 @@ class WriteView {
   UnsyncedObjects takeUnsynced(std::shared_ptr<const Layout>& layout);
   // It is open for writing, has no data, and still has its first layout.
   bool isNewAndEmpty() const;
-
- private:
-  Inode& inode_;
+  // The OSTs have acknowledged all pieces.
+  StoredWrite noteStored(const PlannedWrite& write, const Verifiers& verifiers,
+                         bool killPrivileges);
+  // The file gets a new mtime, although no data was written.
+  void noteModified();
+  // The objects to fence. Nothing: a writer is left, or no change has failed since the last fence.
+  std::optional<std::vector<ObjectRef>> takeUnfenced();
+  // `verifiers` are those of the sync of `objects`, which came from takeUnsynced().
+  void noteSynced(const UnsyncedObjects& objects, const Result<Verifiers>& verifiers,
+                  const Forgotten& forgotten);
 };
 
 }  // namespace trainfs::client

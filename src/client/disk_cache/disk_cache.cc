@@ -5,9 +5,8 @@
 #include <random>
 #include <utility>
 
-#include "client/cache/data_validity.h"
+#include "client/cache/read_view.h"
 #include "client/file/read_batch.h"
-#include "striping/layout.h"
 
 namespace trainfs::client {
 
@@ -97,26 +96,20 @@ DiskCache::Charge DiskCache::charge(uint64_t bytes) {
 // The stamp of an entry outlives the version. It changes only when writes are reported, so a file
 // that this client writes has none.
 std::optional<DiskCache::Snapshot> DiskCache::snapshotOf(Inode& inode) const {
-  const MutexLock lock(inode.mutex);
-  const bool hasStamp = inode.isLent() && !inode.isWrittenHere() && inode.layout;
-  if (!hasStamp || !cacheableVersion(inode, coherence_)) return std::nullopt;
-  const uint64_t onMdt = striping::bytesOnMdt(*inode.layout, {0, inode.attributes.sizeBytes});
+  const auto basis = ReadView(inode).stampBasis(coherence_, tags_);
+  if (!basis) return std::nullopt;
   // Without the servers' tags, an entry lasts only as long as this process holds the delegation.
-  const uint64_t tag =
-      tags_.ofFile(inode.id, *inode.layout).value_or(processTag_ + inode.changedAt);
+  const uint64_t tag = basis->tag.value_or(processTag_ + basis->changedAt);
   return Snapshot{
-      disk::makeFileVersion(options_.fileSystem ^ tag, inode.attributes, inode.layout->generation),
-      inode.changedAt, disk::blocksIn(onMdt) * disk::kCacheBlockBytes};
+      disk::makeFileVersion(options_.fileSystem ^ tag, basis->attributes, basis->layoutGeneration),
+      basis->changedAt, disk::blocksIn(basis->bytesOnMdt) * disk::kCacheBlockBytes};
 }
 
 void DiskCache::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
                      Answer<size_t> answer, TransferPtr transfer) {
   const auto read = std::make_shared<Read>(
       Read{std::move(inode), offset, into, std::move(answer), std::move(transfer)});
-  MutexLock lock(read->inode->mutex);
-  const bool needsAttributes = !read->inode->known && !read->inode->open.hasWriters();
-  lock.unlock();
-  if (!needsAttributes) return lookUp(read);
+  if (!ReadView(*read->inode).needsAttributesForStamp()) return lookUp(read);
   files_.attributes().get(read->inode, [this, read](Result<Inodes::Taken> taken) {
     if (!taken) return read->answer(taken.error());
     lookUp(read);

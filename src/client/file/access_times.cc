@@ -37,20 +37,19 @@ bool AccessTimes::isKept(uint32_t mode, uint32_t flags, int openFlags) const {
 }
 
 void AccessTimes::read(const InodePtr& inode, int openFlags) {
-  {
-    const MutexLock lock(inode->mutex);
-    auto attributes = inode->present();
-    if (!inode->known || !isKept(attributes.mode, attributes.flags, openFlags)) return;
-    auto now = realtime();
-    if (!isDue(attributes, now)) return;
-    std::lock_guard all(mutex_);
-    bool untold = inode->lastRead.untold;
-    if (!untold && untold_.size() + due_.size() >= kUntoldMax) return;
-    inode->lastRead = {.at = now, .settings = attributes.settings, .untold = true};
-    if (!untold) untold_.push_back(inode);
-    if (untold_.size() < kAccessedMax) return;
-  }
-  tell();
+  bool isBatchFull = false;
+  ReadView(*inode).updateAccessTime(
+      [&](const Attributes& attributes, bool untold) -> std::optional<Time> {
+        if (!isKept(attributes.mode, attributes.flags, openFlags)) return std::nullopt;
+        auto now = realtime();
+        if (!isDue(attributes, now)) return std::nullopt;
+        std::lock_guard all(mutex_);
+        if (!untold && untold_.size() + due_.size() >= kUntoldMax) return std::nullopt;
+        if (!untold) untold_.push_back(inode);
+        isBatchFull = untold_.size() >= kAccessedMax;
+        return now;
+      });
+  if (isBatchFull) tell();
 }
 
 void AccessTimes::tell() {

@@ -11,8 +11,9 @@
 #include <vector>
 
 #include "client/base/alarms.h"
+#include "client/cache/buffer_view.h"
 #include "client/cache/inode.h"
-#include "client/file/write_session.h"
+#include "client/cache/write_session.h"
 
 namespace trainfs::client {
 
@@ -42,14 +43,11 @@ class WriteBack {
   void lose(uint16_t mdt) EXCLUDES(mutex_);
   void noteSession(SessionId id) { session(id.mdt())->id = id.value; }
 
-  enum class Outcome : uint8_t {
-    kHeld,     // sendReady() must follow
-    kWait,     // try again after afterOldest()
-    kRefused,  // the write has to be synchronous
-  };
-  // Copies all pieces of one write, or none.
-  Outcome hold(const InodePtr& inode, std::span<const WritePiece> pieces, Mode mode,
-               const std::shared_ptr<WriteSession>& session) REQUIRES(inode->mutex);
+  using Outcome = HoldOutcome;
+  // Copies all pieces of one write, or none. It is the `store` of BufferView::hold().
+  Outcome hold(const InodePtr& inode, HeldWrites& held, const Layout& layout,
+               std::span<const WritePiece> pieces, Mode mode,
+               const std::shared_ptr<WriteSession>& session);
   void sendReady(const InodePtr& inode);
   // Keeps `waiter` until the oldest buffer of the file is free.
   void afterOldest(const InodePtr& inode, const Waiter& waiter);
@@ -67,8 +65,8 @@ class WriteBack {
   }
   // A flush would wait for an OST that is down.
   bool isStuck(Inode& inode) const;
-  bool isEmpty() const { return held_ == 0; }
-  std::vector<InodePtr> bufferedFiles() EXCLUDES(mutex_);
+  bool isEmpty() const { return files_.buffers() == 0; }
+  std::vector<InodePtr> bufferedFiles() { return files_.all(); }
   void trim() { buffers_->trim(); }
 
   // For a process that takes over, before it starts. Takes a record of stage kBuffered if its data
@@ -78,7 +76,7 @@ class WriteBack {
   void resume(const InodePtr& inode);
 
  private:
-  using Held = std::list<HeldWrite>::iterator;
+  using Held = HeldWrites::iterator;
   // The part of a write that lies in one aligned MiB of one object.
   struct Segment {
     ObjectExtent extent;
@@ -86,10 +84,9 @@ class WriteBack {
     WriteBuffers::Buffer buffer = {};
   };
 
-  static std::vector<Segment> plan(Inode& inode, std::span<const WritePiece> pieces, Mode mode,
-                                   const WriteSession& session) REQUIRES(inode.mutex);
+  static std::vector<Segment> plan(HeldWrites& held, std::span<const WritePiece> pieces, Mode mode,
+                                   const WriteSession& session);
   bool admit(size_t heldOfFile, std::vector<Segment>& segments, Mode mode, WriteSession& session);
-  HeldWrite& add(const InodePtr& inode, HeldWrite write) REQUIRES(inode->mutex);
   void linger(const InodePtr& inode, uint64_t number);
   void flushFor(const InodePtr& inode, const Waiter& waiter);
   void send(const InodePtr& inode, Held write);
@@ -99,12 +96,11 @@ class WriteBack {
   DataClient& data_;
   Alarms& alarms_;
   const std::shared_ptr<WriteBuffers> buffers_;
-  std::atomic<size_t> held_{0};  // of all files
+  BufferedFiles files_;
   std::atomic<uint64_t> nextNumber_;
 
-  Mutex mutex_;  // after that of an inode
+  Mutex mutex_;
   std::map<uint16_t, std::shared_ptr<WriteSession>> sessions_ GUARDED_BY(mutex_);  // by MDT
-  std::map<InodeId, std::weak_ptr<Inode>> bufferedFiles_ GUARDED_BY(mutex_);
 };
 
 }  // namespace trainfs::client

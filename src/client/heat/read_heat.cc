@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "client/cache/attribute_view.h"
 #include "client/mds/mds_question.h"
 #include "tiering/rules.h"
 #include "trainfs/base/jitter.h"
@@ -53,9 +54,7 @@ void ReadHeat::opened(InodeId inode, int flags) {
 
 void ReadHeat::read(Inode& inode, FileRange range, int flags) {
   if (!counts(flags)) return;
-  MutexLock lock(inode.mutex);
-  const uint64_t sizeBytes = inode.present().sizeBytes;
-  lock.unlock();
+  const uint64_t sizeBytes = AttributeView(inode).present().sizeBytes;
   update(inode.id, [&](File& file) { file.counter.read(range, sizeBytes); });
 }
 

@@ -46,29 +46,21 @@ bool isPlainChange(const Attributes& inode, const SetAttrOp& op) {
          ((op.mask & kSetMtime) == 0 || op.mtime.nanoseconds <= kTimeNanosecondsMax);
 }
 
-// The directory whose hold would cover the inode.
-InodeId coveringDirectory(const Inode& inode) REQUIRES(inode.mutex) {
-  return S_ISDIR(inode.attributes.mode) ? inode.id : inode.lease;
-}
-
 std::optional<AttributePlan> planAttributes(CallContext& call, Inode& inode, const SetAttrOp& op) {
   auto& client = call.client();
   AsyncDirops* dirops = client.mds().asyncDirops();
   if (dirops == nullptr || !dirops->writesBehind()) return std::nullopt;
-  MutexLock lock(inode.mutex);
-  const InodeId directory = coveringDirectory(inode);
-  lock.unlock();
+  const InodeId directory = AttributeView(inode).coveringDirectory();
   AttributePlan plan{.ticket = dirops->ticketFor(directory, /*allKinds=*/true)};
   if (plan.ticket == 0 || !onSameMdt(directory, inode.id) || !client.coherence().mayCache() ||
       client.abandonedChanges().anyMetadata())
     return std::nullopt;
   const LocalRights rights(client.key(), call.identity());
 
-  const MutexLock again(inode.mutex);
-  const Attributes& before = inode.attributes;
-  if (!inode.hasValidSize() || coveringDirectory(inode) != directory || !isPlainChange(before, op))
-    return std::nullopt;
-  plan.node = {.attributes = before, .layout = inode.layout, .lease = inode.lease};
+  auto basis = AttributeView(inode).localChangeBasis(directory);
+  if (!basis || !isPlainChange(basis->attributes, op)) return std::nullopt;
+  const Attributes& before = basis->attributes;
+  plan.node = {.attributes = before, .layout = std::move(basis->layout), .lease = basis->lease};
   Attributes& after = plan.node.attributes;
   if ((op.mask & kSetMode) != 0) after.mode = (before.mode & S_IFMT) | (op.mode & ALLPERMS);
   if ((op.mask & kSetUid) != 0) after.uid = op.uid;
@@ -83,7 +75,7 @@ std::optional<AttributePlan> planAttributes(CallContext& call, Inode& inode, con
                  .gid = rights.identity().gid,
                  .attributes = op};
   // Writes are dated by this node's clock, and a later touch must not take the mtime back.
-  if ((op.mask & kSetMtimeNow) != 0) plan.change.time = inode.present().ctime;
+  if ((op.mask & kSetMtimeNow) != 0) plan.change.time = basis->presentCtime;
   return plan;
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/task.h"
+#include "client/cache/attribute_view.h"
 #include "client/cache/value_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/ops/loss_checks.h"
@@ -50,16 +51,12 @@ std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::stri
     entry.inode = inodes.findCached(id);
     if (!entry.inode) return std::nullopt;
     const bool mustHoldOpen = call.isLastAttempt();
-    auto& inode = *entry.inode;
-    MutexLock lock(inode.mutex);
-    if (!inode.hasValidSize() || (mustHoldOpen && !S_ISDIR(inode.attributes.mode))) {
-      lock.unlock();
+    const auto taken = AttributeView(*entry.inode).serveLookup(directory, mustHoldOpen);
+    if (!taken) {
       inodes.dropIfUnused(id);
       return std::nullopt;
     }
-    inode.recent = true;
-    inode.parent = directory;
-    entry.taken = {inode.present(), true, inode.changedAt};
+    entry.taken = *taken;
   }
   ++client.statistics().namesFromTable;
   entry.name = {directory, std::move(name)};

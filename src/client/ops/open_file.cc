@@ -12,6 +12,7 @@
 #include "base/task.h"
 #include "client/cache/handle_view.h"
 #include "client/cache/loss_view.h"
+#include "client/cache/open_view.h"
 #include "client/cache/read_view.h"
 #include "client/file/file_flags.h"
 #include "client/heat/read_heat.h"
@@ -48,13 +49,11 @@ void uncountUse(const FileHandle& handle) {
 // For an inode that FileHandles has opened.
 FileHandle finishHandle(const CallContext& call, FileHandle handle) {
   if (handle.writing) handle.users = std::make_shared<HandleUsers>(call.processId());
-  auto& inode = *handle.inode;
-  const MutexLock lock(inode.mutex);
-  handle.losses = inode.losses.newMark();
-  handle.lossesAtOpen = inode.losses.count();
-  handle.failedChecksAtOpen = inode.failedChecks;
-  if (inode.open.handles() == 1) inode.failedCheck = {};
-  handle.appendOnly = handle.writing && (inode.attributes.flags & FS_APPEND_FL) != 0;
+  auto start = HandleView(*handle.inode).beginHandle();
+  handle.losses = std::move(start.mark);
+  handle.lossesAtOpen = start.losses;
+  handle.failedChecksAtOpen = start.failedChecks;
+  handle.appendOnly = handle.writing && (start.flags & FS_APPEND_FL) != 0;
   return handle;
 }
 
@@ -175,16 +174,7 @@ CreatedFile adoptCreated(const CallContext& call, const CreateOp& op, int flags,
   const bool writing = op.opening == Opening::kWriting;
   client.inodes().addHandle(inode, writing);
   auto taken = client.inodes().takeChange(*inode, node, askedAt);
-  {
-    const MutexLock lock(inode->mutex);
-    inode->parent = op.parent;
-    inode->unsynced.notePastKnown();
-    inode->open.noteCreated(writing, op.unnamed, outcome.local);
-    if (outcome.local)
-      client.files().reports().limitRoom(*inode, node.room);
-    else
-      client.files().reports().noteRoom(*inode, node.room);
-  }
+  OpenView(*inode).noteCreated(op, outcome, client.files().reports().rooms());
   return {finishHandle(call, countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
 }
 
@@ -267,9 +257,8 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
 FileHandle inheritHandle(Client& client, InodeId id, int flags, uint64_t lossMark) {
   auto handle = countUse(client.inodes().obtain(id), flags);
   client.inodes().addHandle(handle.inode, handle.writing);
-  const MutexLock lock(handle.inode->mutex);
-  handle.losses = handle.inode->losses.inheritMark(lossMark);
-  handle.lossesAtOpen = *handle.losses;
+  LossView(*handle.inode).inheritMark(handle.losses, lossMark);
+  handle.lossesAtOpen = *handle.losses;  // no other thread has the mark yet
   if (handle.writing) handle.users = std::make_shared<HandleUsers>(0);
   return handle;
 }

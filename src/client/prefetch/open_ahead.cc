@@ -4,15 +4,9 @@
 
 #include <algorithm>
 
-#include "striping/layout.h"
+#include "client/cache/read_view.h"
 
 namespace trainfs::client {
-
-// What is on the MDT alone comes with its name.
-bool OpenAhead::isSmall(const Inode& inode) {
-  return inode.attributes.sizeBytes <= kSmallBytesMax && inode.layout &&
-         striping::anyExists(*inode.layout);
-}
 
 // One that is listed and in use stays, or a shuffled epoch over a few more would list them for
 // ever.
@@ -31,18 +25,11 @@ OpenAhead::Directory* OpenAhead::use(InodeId id) {
 }
 
 void OpenAhead::read(Inode& inode, size_t bytes) {
-  InodeId id;
-  uint64_t sizeBytes;
-  {
-    const MutexLock lock(inode.mutex);
-    if (!isSmall(inode) || (inode.hints.readBytes += bytes) < inode.attributes.sizeBytes) return;
-    inode.hints.readBytes = 0;
-    id = inode.parent;
-    sizeBytes = inode.attributes.sizeBytes;
-  }
+  const auto whole = ReadView(inode).countSmallRead(bytes, kSmallBytesMax);
+  const InodeId id = whole.parent;
   if (id == kNoInode || !data_.isOn()) return;
   const size_t unknown = names_.unknownEntries(id);
-  epoch_.read(id, unknown, inode.id, sizeBytes);
+  epoch_.read(id, unknown, inode.id, whole.sizeBytes);
   std::unique_lock lock(mutex_);
   auto* directory = use(id);
   if (directory == nullptr) return;
@@ -78,13 +65,10 @@ void OpenAhead::listed(InodeId id, uint64_t after, const Result<DirPage>& page) 
 void OpenAhead::open(InodeId file) {
   auto inode = inodes_.findCached(file);
   if (!inode) return;
-  MutexLock lock(inode->mutex);
-  bool small = isSmall(*inode);
-  const bool isOneRead = inode->attributes.sizeBytes <= ReadAhead::kKernelWindowBytes;
-  lock.unlock();
-  if (small && isOneRead)
+  const auto sizeBytes = ReadView(*inode).sizeIfSmall(kSmallBytesMax);
+  if (sizeBytes && *sizeBytes <= ReadAhead::kKernelWindowBytes)
     smallFiles_.prefetch({&file, 1});
-  else if (small)
+  else if (sizeBytes)
     data_.fetch(inode, {{0, kSmallBytesMax}});
   inodes_.dropIfUnused(inode->id);  // later, if the kernel never comes to look it up
 }

@@ -52,7 +52,6 @@ class OpenAhead {
     std::vector<FileOrder::File> files = {};
     std::optional<FileOrder> order = {};  // of these, once all are there
   };
-  static bool isSmall(const Inode& inode);  // its mutex held
   Directory* use(InodeId id);               // null: there is no room. mutex_ held
   void listed(InodeId id, uint64_t after, const Result<DirPage>& page);
   void open(InodeId file);

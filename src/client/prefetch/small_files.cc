@@ -4,7 +4,6 @@
 
 #include <vector>
 
-#include "client/cache/data_validity.h"
 #include "client/cache/read_view.h"
 #include "striping/layout.h"
 

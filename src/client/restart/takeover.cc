@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/base/realtime.h"
+#include "client/cache/layout_view.h"
 #include "client/cache/recovery_view.h"
 #include "client/move/move_records.h"
 
@@ -70,21 +71,13 @@ Takeover::Takeover(Client& client, bool keepsCaches)
 void Takeover::inheritPast() {
   auto& inodes = client_.inodes();
   std::set<InodeId> met;
-  const auto change = [&](InodeId id, const auto& apply) {
-    const auto inode = inodes.obtain(id);
-    const MutexLock lock(inode->mutex);
-    apply(*inode);
-    met.insert(id);
-  };
-  for (const auto& record : client_.records()->take<LossRecord>())
-    change(record->inode, [&](Inode& inode) { inode.losses.inherit(*record); });
+  for (const auto& record : client_.records()->take<LossRecord>()) {
+    RecoveryView(*inodes.obtain(record->inode)).inheritLoss(*record);
+    met.insert(record->inode);
+  }
   for (const auto& record : client_.records()->take<UnsyncedRecord>()) {
-    const ObjectId object{record->inode, record->generation,
-                          static_cast<uint8_t>(record->component), record->stripe};
-    change(record->inode, [&](Inode& inode) {
-      inode.mutex.assertHeld();
-      inode.noteUnsynced({object, record->chain}, record->verifier);
-    });
+    RecoveryView(*inodes.obtain(record->inode)).inheritUnsynced(*record);
+    met.insert(record->inode);
   }
   for (const InodeId id : met) inodes.dropIfUnused(id);
 }
@@ -198,9 +191,7 @@ void Takeover::fence(Client& client, const WriterPtr& writer, const Pass& pass) 
          ++writer->failures <= kAttributesFailuresMax))
       return client.alarms().after(kAttributesRetry, [=, &client] { fence(client, writer, pass); });
     if (!writer->mayBeInFlight) return report(client, writer, pass);
-    MutexLock lock(writer->inode->mutex);
-    auto objects = objectRefsOf(*writer->inode, /*onlyExisting=*/false);
-    lock.unlock();
+    auto objects = LayoutView(*writer->inode).objects(/*onlyExisting=*/false);
     client.data().fencePredecessor(std::move(objects), [&client, writer, pass] {
       forgetSize(client, writer->inode);
       report(client, writer, pass);

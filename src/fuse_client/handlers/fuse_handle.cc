@@ -54,28 +54,26 @@ Recorded<HandleRecord> recordOf(Request& request, const KernelHandle& handle,
   auto& client = request.client();
   auto& inode = *handle.file.inode;
   const auto grant = client.inodes().grants()->find(inode.id);
-  const MutexLock lock(inode.mutex);
+  const auto basis = HandleView(inode).recordBasis(handle.file.losses);
   return {client.records(),
           {.handle = file.fh,
            .inode = inode.id,
            .request = request.number(),
-           .lossMark = *handle.file.losses,
+           .lossMark = basis.lossMark,
            .grant = grant,
            .openFlags = file.flags,
-           .inodeFlags = inode.attributes.flags,
+           .inodeFlags = basis.flags,
            .cached = handle.cached,
            .streamed = handle.streamed,
            .retained = handle.retained,
            .appendOnly = handle.file.appendOnly,
-           .settings = static_cast<uint32_t>(inode.attributes.settings)}};
+           .settings = static_cast<uint32_t>(basis.settings)}};
 }
 
 // Another client can truncate the file between its lookup and its open.
 void noteSizeUnlessShrunk(Inode& inode, PageUse& pages) {
-  const MutexLock lock(inode.mutex);
-  const uint64_t shown = inode.shownSizeBytes;
-  if (shown == UINT64_MAX || shown <= inode.present().sizeBytes)
-    pages.noteSizeIsCurrent(static_cast<uint32_t>(inode.attributes.settings));
+  AttributeView(inode).confirmShownSize(
+      [&](uint64_t settings) { pages.noteSizeIsCurrent(static_cast<uint32_t>(settings)); });
 }
 
 void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,

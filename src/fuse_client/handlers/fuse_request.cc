@@ -18,7 +18,6 @@
 #include "fuse_client/kernel/receive_loop.h"
 #include "fuse_client/kernel/thread_progress.h"
 #include "protocol/permissions.h"
-#include "striping/size_rule.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client {
@@ -330,11 +329,7 @@ fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& ta
 // fuse_do_setattr() in fs/fuse). Of an inode that is new to it, see Invalidator::invalidate.
 Inodes::Taken Request::withoutRace(Inode& inode, Inodes::Taken taken) const {
   bool question = kind_ == RequestKind::kLookup || kind_ == RequestKind::kGetattr;
-  const MutexLock lock(inode.mutex);
-  taken.current &= question || inode.lookups == 0;
-  // Nor does it keep the size from a write that has returned since.
-  if (!question && S_ISREG(taken.attributes.mode) && !taken.estimated)
-    striping::takeLaterSize(taken.attributes, inode.present());
+  if (!question) AttributeView(inode).adjustMutationReply(taken);
   return taken;
 }
 

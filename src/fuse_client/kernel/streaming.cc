@@ -13,18 +13,15 @@ void Streaming::choose(KernelHandle& handle) {
   Inode& file = *handle.file.inode;
   const Streamed which = which_;
   const bool retains = which == Streamed::kAuto && hasMemoryCache_;
-  MutexLock lock(file.mutex);
-  if (which == Streamed::kNone || file.hints.wantsPages || !file.layout) return;
-  const uint64_t sizeBytes = file.present().sizeBytes;
-  const bool large = sizeBytes >= kFileBytesLeast;
-  const bool retainable = retains && sizeBytes >= retainedBytesLeast_;
+  if (which == Streamed::kNone) return;
+  const auto basis = ReadView(file).streamingBasis();
+  if (!basis) return;
+  const bool large = basis->sizeBytes >= kFileBytesLeast;
+  const bool retainable = retains && basis->sizeBytes >= retainedBytesLeast_;
   if (!large && !retainable) return;
-  const bool firstReader = file.open.handles() == 1 && file.hints.streamedBytes < kPassBytesLeast;
-  const auto layout = file.layout;
-  const InodeId parent = file.parent;
-  lock.unlock();
-  if (auto directory = inodes_.find(parent); directory && wantsPages(*directory)) return;
-  const bool local = isHere(file.id, *layout);
+  const bool firstReader = basis->handles == 1 && basis->streamedBytes < kPassBytesLeast;
+  if (auto directory = inodes_.find(basis->parent); directory && wantsPages(*directory)) return;
+  const bool local = isHere(file.id, *basis->layout);
   handle.retained = retainable && !local;
   if (local || which == Streamed::kAll)
     handle.streamed = large;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "client/cache/layout_view.h"
 #include "client/ops/attribute_ops.h"
 #include "trainfs/protocol/acl_names.h"
 
@@ -73,9 +74,9 @@ struct trainfs_stat describe(const Found& found) {
                              .mtime = exportedTime(inode.mtime),
                              .ctime = exportedTime(inode.ctime),
                              .btime = exportedTime(inode.btime)};
-  const std::lock_guard lock(found.inode()->mutex);
-  if (!found.inode()->layout) return result;
-  const auto& components = found.inode()->layout->components;
+  const auto layout = client::LayoutView(*found.inode()).current();
+  if (!layout) return result;
+  const auto& components = layout->components;
   const auto first = std::ranges::find(components, false, &Component::isOnMdt);
   if (first == components.end()) return result;
   result.stripe_size = first->stripeBytes;

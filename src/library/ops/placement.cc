@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "client/cache/layout_view.h"
 #include "client/move/mover.h"
 #include "library/base/process.h"
 #include "striping/layout.h"
@@ -19,9 +20,9 @@ Task<Result<std::shared_ptr<const Layout>>> layoutOf(Call& call, const Found& fi
     call.client().files().layouts().confirmLayout(file.inode(), replied.callback());
     if (const auto confirmed = co_await replied; !confirmed) co_return confirmed.error();
   }
-  const std::lock_guard lock(file.inode()->mutex);
-  if (!file.inode()->layout) co_return Errno(EIO);
-  co_return file.inode()->layout;
+  auto layout = client::LayoutView(*file.inode()).current();
+  if (!layout) co_return Errno(EIO);
+  co_return layout;
 }
 
 void addCopies(trainfs_block& block, const std::vector<client::CopyPlace>& places) {

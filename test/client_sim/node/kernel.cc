@@ -1,6 +1,7 @@
 #include "client_sim/node/kernel.h"
 
 #include "client/invariants.h"
+#include "lib/cpp/inode_state.h"
 
 namespace trainfs::client_sim {
 
@@ -37,8 +38,9 @@ void Kernel::checkClient() {
     const auto known = inode.ofClient.lock();
     if (!known) continue;
     require(brokenInvariant(*known), id);
-    known->mutex.assertHeld();
-    if (known->lookups != inode.lookups) require("the lookup count is the kernel's", id);
+    auto& inner = innerState(*known);
+    inner.mutex.assertHeld();
+    if (inner.lookups != inode.lookups) require("the lookup count is the kernel's", id);
   }
   if (client().statistics().invariantViolations != 0) require("the client finds none", kNoInode);
   for (; recalls_ < client().statistics().recalls; ++recalls_) count("recall");

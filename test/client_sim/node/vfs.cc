@@ -5,6 +5,7 @@
 
 #include <cstring>
 
+#include "client/cache/layout_view.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/data_ops.h"
 #include "client/ops/directory_reader.h"
@@ -324,7 +325,7 @@ int sync(Caller& caller, Handle& handle) {
       if (!known) return void(request->finish(EIO));
       ops::sync(request, file, request->reply());
     };
-    if (handle.file.inode->layout) return start(Taken{});
+    if (client::LayoutView(*handle.file.inode).current()) return start(Taken{});
     request->client().files().attributes().get(handle.file.inode, start);
   });
 }

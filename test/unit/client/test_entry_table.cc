@@ -14,6 +14,7 @@
 #include "client/cache/inodes.h"
 #include "client/cache/shared_values.h"
 #include "client/ops/entry_change.h"
+#include "lib/cpp/inode_state.h"
 #include "lib/cpp/seed.h"
 
 namespace trainfs::client::entry_table_test {
@@ -286,9 +287,10 @@ TEST_CASE("an unused inode stays cached for its entry until it may be stale", "[
     CHECK(inodes.everyId().empty());
     auto inode = inodes.findCached(kSample);
     REQUIRE(inode != nullptr);
-    CHECK((inode->known && inode->kept && inode->lease == kImages && inode->parent == kImages));
-    CHECK(inode->attributes == sampleNode(2).attributes);
-    CHECK(inode->layout->generation == 3);
+    CHECK((innerState(*inode).known && innerState(*inode).kept &&
+           innerState(*inode).lease == kImages && innerState(*inode).parent == kImages));
+    CHECK(innerState(*inode).attributes == sampleNode(2).attributes);
+    CHECK(innerState(*inode).layout->generation == 3);
     inodes.addLookup(inode);
     inode.reset();
     inodes.forget(kSample, 1);

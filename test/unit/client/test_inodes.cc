@@ -6,6 +6,7 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "client/cache/inodes.h"
+#include "lib/cpp/inode_state.h"
 
 namespace trainfs::inodes_test {
 
@@ -28,13 +29,13 @@ Node fileNode(uint64_t sizeBytes, int64_t ctime = 1) {
 }
 
 OpenState::Told toldOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.open.told();
+  const MutexLock lock(innerState(inode).mutex);
+  return innerState(inode).open.told();
 }
 
 void noteToldWriting(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  inode.open.raiseTo(OpenState::Told::kWriting);
+  const MutexLock lock(innerState(inode).mutex);
+  innerState(inode).open.raiseTo(OpenState::Told::kWriting);
 }
 
 TEST_CASE("of two replies that were in flight together, the later size stays", "[client]") {
@@ -92,21 +93,21 @@ TEST_CASE("a directory is known by the answer to a change in it, unless that is 
   };
   auto asked = inodes.now();
   inodes.takeDirectories({kRootInode}, {node(1)}, asked);
-  CHECK(directory->known);
-  CHECK(directory->kept);
+  CHECK(innerState(*directory).known);
+  CHECK(innerState(*directory).kept);
   SECTION("another change was answered meanwhile") {
     inodes.takeDirectories({kRootInode}, {node(2)}, asked);
-    CHECK(!directory->known);
+    CHECK(!innerState(*directory).known);
   }
   SECTION("it was recalled meanwhile") {
     asked = inodes.now();
     inodes.recall({{Kept::kAttributes, kRootInode}});
     inodes.takeDirectories({kRootInode}, {node(2)}, asked);
-    CHECK(!directory->known);
+    CHECK(!innerState(*directory).known);
   }
   SECTION("the change has failed, and may have happened") {
     inodes.takeDirectories({kRootInode}, {}, inodes.now());
-    CHECK(!directory->known);
+    CHECK(!innerState(*directory).known);
   }
 }
 
@@ -123,7 +124,7 @@ TEST_CASE("the answer to a change that was recalled before it was met is not kep
   }
   if (!known) inode = inodes.obtain(kFile);
   CHECK(!inodes.takeChange(*inode, fileNode(10), asked).current);
-  CHECK(!inode->kept);
+  CHECK(!innerState(*inode).kept);
   CHECK(!inodes.isKept(kFile));
   CHECK(inodes.takeChange(*inode, fileNode(10, 2), inodes.now()).current);
   CHECK(inodes.isKept(kFile));
@@ -163,11 +164,12 @@ TEST_CASE("an answer from before an inode was dropped is not about the one met a
 TEST_CASE("what was written here lies on top of what the MDS knows", "[client]") {
   Inodes inodes;
   auto inode = inodes.obtain(kFile);
-  inode->unreported = {.endBytes = 500, .mtime = {9, 9}, .exists = {{0, 1}}, .changes = 1};
+  innerState(*inode).unreported = {
+      .endBytes = 500, .mtime = {9, 9}, .exists = {{0, 1}}, .changes = 1};
   auto taken = inodes.take(*inode, fileNode(100), inodes.now());
   CHECK(taken.attributes.sizeBytes == 500);
   CHECK(taken.attributes.mtime == Time{9, 9});
-  CHECK(inode->layout->components[0].exists == std::vector<bool>{false, true});
+  CHECK(innerState(*inode).layout->components[0].exists == std::vector<bool>{false, true});
 }
 
 TEST_CASE("an inode stays while the kernel, a handle or an unreported change holds it",
@@ -180,7 +182,7 @@ TEST_CASE("an inode stays while the kernel, a handle or an unreported change hol
   REQUIRE(inodes.find(kFile));
   {
     auto inode = inodes.find(kFile);
-    inode->unreported.changes = 1;
+    innerState(*inode).unreported.changes = 1;
     noteToldWriting(*inode);
     inodes.noteUnreported(inode);
     auto left = inodes.dropHandle(inode, true);
@@ -193,7 +195,7 @@ TEST_CASE("an inode stays while the kernel, a handle or an unreported change hol
   REQUIRE(opens.size() == 1);
   CHECK(opens[0].writing);
   REQUIRE(inodes.unreported().size() == 1);
-  inodes.find(kFile)->unreported.reported = 1;
+  innerState(*inodes.find(kFile)).unreported.reported = 1;
   CHECK(inodes.unreported().empty());
   CHECK(inodes.find(kFile) == nullptr);
 }
@@ -226,8 +228,8 @@ TEST_CASE("a name replaced makes the counts of links of all hard-linked inodes u
   node.attributes.links = 2;
   inodes.take(*linked, node, inodes.now());
   inodes.forgetHardLinked();
-  CHECK(single->known);
-  CHECK(!linked->known);
+  CHECK(innerState(*single).known);
+  CHECK(!innerState(*linked).known);
 }
 
 TEST_CASE("what a question says of the size is not lost to the answer of a report beside it",
@@ -253,8 +255,9 @@ TEST_CASE("what a question says of the size is not lost to the answer of a repor
     CHECK(inodes.takeChange(*inode, record, inodes.now()).attributes.sizeBytes == 10);
     CHECK(inodes.take(*inode, glimpsed, askedAt).attributes.sizeBytes == 10);
   }
-  const MutexLock lock(inode->mutex);
-  CHECK(inode->present().sizeBytes == (inode->attributes.settings == 1 ? 10 : 30));
+  const MutexLock lock(innerState(*inode).mutex);
+  CHECK(innerState(*inode).present().sizeBytes ==
+        (innerState(*inode).attributes.settings == 1 ? 10 : 30));
 }
 
 TEST_CASE("an overtaken reply still shows another client's truncation", "[client]") {
@@ -265,9 +268,9 @@ TEST_CASE("an overtaken reply still shows another client's truncation", "[client
   auto truncated = fileNode(GENERATE(10, 200), 2);
   truncated.attributes.settings = 1;
   inodes.take(*inode, truncated, askedAt);
-  const MutexLock lock(inode->mutex);
-  CHECK(inode->present().sizeBytes == truncated.attributes.sizeBytes);
-  CHECK(inode->attributes.settings == 1);
+  const MutexLock lock(innerState(*inode).mutex);
+  CHECK(innerState(*inode).present().sizeBytes == truncated.attributes.sizeBytes);
+  CHECK(innerState(*inode).attributes.settings == 1);
 }
 
 TEST_CASE("a write of this client's own does not hide what others have changed", "[client]") {
@@ -277,8 +280,8 @@ TEST_CASE("a write of this client's own does not hide what others have changed",
   inodes.take(*inode, node, inodes.now());
   auto askedAt = inodes.now();
   {
-    const MutexLock lock(inode->mutex);
-    inode->unreported.add(0, 20, {2, 0});
+    const MutexLock lock(innerState(*inode).mutex);
+    innerState(*inode).unreported.add(0, 20, {2, 0});
   }
   node.attributes.mode = S_IFREG | 0600;
   node.attributes.sizeBytes = 15;
@@ -313,8 +316,8 @@ TEST_CASE("what is recalled is not relied on, also if its answer is still on its
     CHECK(inodes.recall({{Kept::kEverything, kNoInode}}).data == std::vector{kFile});
     CHECK(!inodes.isKept(kFile));
   }
-  CHECK(!inode->known);
-  CHECK(inode->changedAt != taken.changedAt);
+  CHECK(!innerState(*inode).known);
+  CHECK(innerState(*inode).changedAt != taken.changedAt);
   CHECK(!inodes.take(*inode, fileNode(10), askedAt).current);
   CHECK(inodes.take(*inode, fileNode(10), inodes.now()).current);
 }
@@ -415,7 +418,7 @@ TEST_CASE("a name that was fetched ahead does not take a component's chains away
   inodes.takeLayout(*inode, fileNode(0));
   early.attributes.sizeBytes = 5;
   CHECK(inodes.take(*inode, early, asked).attributes.sizeBytes == 5);
-  CHECK(inode->layout->components[0].instantiated());
+  CHECK(innerState(*inode).layout->components[0].instantiated());
 }
 
 }  // namespace trainfs::inodes_test

@@ -264,7 +264,7 @@ class Explorer {
   }
 
   Flaw flaw_;
-  Inode inode_{InodeId{7}};
+  InodeState inode_{InodeId{7}};
   std::unordered_set<std::string> seen_;
   std::vector<Step> path_;
   std::string failure_;

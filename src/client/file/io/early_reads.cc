@@ -23,19 +23,9 @@ Time presentMtimeOf(Inode& inode) {
 
 }  // namespace
 
-// A writer could store unverified bytes, through a mapping or a partly written page.
-EarlyReads::Plan EarlyReads::plan(Inode& inode, FileRange range) {
+EarlyReadPlan EarlyReads::plan(Inode& inode, FileRange range) {
   if (const MutexLock lock(mutex_); unchecked_ >= kUncheckedMax) return {};
-  const MutexLock lock(inode.mutex);
-  const uint64_t sizeBytes = inode.present().sizeBytes;
-  if (!inode.isReleased() || inode.open.hasWriters() || sizeBytes <= kVerifiedFirstBytesMax ||
-      range.endBytes() >= sizeBytes)
-    return {};
-  // The file has been released again since, possibly with other data.
-  if (inode.arrived && inode.arrived->layout->generation <= inode.layout->generation)
-    inode.arrived = nullptr;
-  const auto missing = inode.arrived ? inode.arrived->firstMissing(range) : range.offsetBytes;
-  return {missing ? nullptr : inode.arrived, missing};
+  return LayoutView(inode).planEarlyRead(range, kVerifiedFirstBytesMax);
 }
 
 void EarlyReads::read(const Read& read, Answer<Done> answer) {

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/cache/layout_view.h"
 #include "client/file/io/file_reads.h"
 
 namespace trainfs::client {
@@ -31,11 +32,7 @@ class EarlyReads {
   void setDropPages(DropPages drop) { dropPages_ = std::move(drop); }
 
   // What to do about a read that has failed with kFileIsReleased.
-  struct Plan {
-    ArrivedPtr arrived = nullptr;                  // read() can serve it
-    std::optional<uint64_t> missingOffsetBytes{};  // otherwise, for FileRestores::wait()
-  };
-  Plan plan(Inode& inode, FileRange range) EXCLUDES(mutex_);
+  EarlyReadPlan plan(Inode& inode, FileRange range) EXCLUDES(mutex_);
 
   struct Read {
     InodePtr inode;

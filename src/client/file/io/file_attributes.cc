@@ -40,16 +40,9 @@ void FileAttributes::getForStat(InodePtr inode, Answer<Inodes::Taken> answer) {
 // it must glimpse the objects.
 void FileAttributes::ask(const InodePtr& inode, bool mayEstimate, uint32_t reportsLeft,
                          Answer<Inodes::Taken> answer) {
-  bool overtaken;
-  {
-    MutexLock lock(inode->mutex);
-    overtaken = reportsLeft != 0 && inode->overtaken();
-    if (inode->hasValidSize() && io_.coherence.mayCache()) {
-      Inodes::Taken taken{inode->present(), true, inode->changedAt};
-      lock.unlock();
-      return answer(taken);
-    }
-  }
+  const auto cached = AttributeView(*inode).tryCache(io_.coherence);
+  if (cached.taken) return answer(*cached.taken);
+  const bool overtaken = reportsLeft != 0 && cached.isOvertaken;
   // The report could be queued behind an fsync or a flush.
   const bool skipsReport = overtaken && mayEstimate && io_.needsDownOst(*inode);
   if (skipsReport) {

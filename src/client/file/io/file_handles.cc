@@ -4,6 +4,7 @@
 
 #include "client/cache/open_view.h"
 #include "client/cache/report_view.h"
+#include "client/cache/write_view.h"
 #include "client/dirops/async_dirops.h"
 
 namespace trainfs::client {
@@ -56,15 +57,12 @@ Task<Status> FileHandles::openInTurn(const InodePtr& inode, bool writing, Access
       access = co_await inode->access->shared();
     const Status opened = co_await openAtMds(*inode, writing);
     const int error = opened.errnoOrZero();
-    if (error != EINPROGRESS && error != kObjectsAreShared) co_return opened;
+    if (!FileLayouts::needsRetry(error)) co_return opened;
 
     access.reset();
-    if (error == EINPROGRESS) {  // the MDS wants a recall acknowledged first
-      co_await awaitCallback([this](auto done) { io_.recalls.afterAll(std::move(done)); });
-    } else {
-      const Status unshared = co_await layouts_.unshare(inode);
-      if (!unshared) co_return unshared;
-    }
+    const Status ready = co_await awaitCallback<Status>(
+        [this, inode, error](auto done) { layouts_.prepareRetry(inode, error, std::move(done)); });
+    if (!ready) co_return ready;
   }
 }
 
@@ -85,15 +83,7 @@ Task<Status> FileHandles::openAtMds(Inode& inode, bool writing) {
 void FileHandles::noteOpened(Inode& inode, bool writing, const Node& node, Instant askedAt) {
   io_.inodes.take(inode, node, askedAt);
   if (writing && node.shared) io_.inodes.tellGrowth(inode);
-  const MutexLock lock(inode.mutex);
-  if (writing) inode.open.raiseTo(OpenState::Told::kMarked);
-  // If a recall has overtaken the reply, writes must still be timed after the recorded mtime.
-  if (writing && !inode.known && node.attributes.ctime >= inode.attributes.ctime) {
-    inode.attributes.mtime = node.attributes.mtime;
-    inode.attributes.ctime = node.attributes.ctime;
-  }
-  if (writing) reports_.noteRoom(inode, node.room);
-  if (!inode.unreported.any()) inode.allocation.adopt(inode.attributes);
+  OpenView(inode).noteOpened(writing, node, reports_.rooms());
 }
 
 void FileHandles::close(InodePtr inode, bool writing) {
@@ -142,17 +132,13 @@ Task<> FileHandles::reportAndRelease(InodePtr inode) {
 // open for writing until that is no longer possible, so that no client caches the data before.
 bool FileHandles::staysOpenForLateChanges(const InodePtr& inode) {
   if (!io_.data.timesOutChanges()) return false;
-  std::vector<ObjectRef> objects;
-  {
-    const MutexLock lock(inode->mutex);
-    if (inode->open.hasWriters() || !inode->layout || !inode->unsynced.takeUnfenced()) return false;
-    objects = objectRefsOf(*inode, /*onlyExisting=*/false);
-  }
+  auto objects = WriteView(*inode).takeUnfenced();
+  if (!objects) return false;
   io_.inodes.addHandle(inode, true);
   auto record =
       shareRecord(inode->records, ChangeRecord{inode->id, ChangeRecord::Stage::kInFlight});
   ++lateFences_;
-  io_.data.fencePredecessor(std::move(objects), [this, inode, record = std::move(record)] {
+  io_.data.fencePredecessor(std::move(*objects), [this, inode, record = std::move(record)] {
     --lateFences_;
     io_.inodes.forgetData(inode->id);
     reports_.tellPages(inode, [this, inode, record](Status) { close(inode, true); });
@@ -168,23 +154,14 @@ void FileHandles::noteUnlinked(const InodePtr& inode) {
 void FileHandles::noteReplaced(InodeId id) {
   auto inode = io_.inodes.find(id);
   if (!inode) return;
-  {
-    const MutexLock lock(inode->mutex);
-    inode->open.setOrphan(true);
-    inode->invalidate(io_.inodes.tick());
-  }
+  OpenView(*inode).noteReplaced(io_.inodes);
   releaseInTurn(inode);
 }
 
 // Tells the MDS that no handle is left, if it was told of one or keeps the unlinked file for this
 // client. Under exclusive access until it is answered, so that it cannot undo the next open.
 Task<> FileHandles::releaseIfClosed(Inode& inode, Access syncAccess) {
-  {
-    const MutexLock lock(inode.mutex);
-    if (!inode.open.needsRelease()) co_return;
-    inode.open.beginRelease();
-    reports_.dropRoom(inode);
-  }
+  if (!OpenView(inode).beginRelease(reports_.rooms())) co_return;
   // An open that has begun meanwhile waits for access, and then sends its request.
   (void)co_await awaitCallback<Status>([&](auto done) {
     const Access untilQueued = std::move(syncAccess);

@@ -46,4 +46,9 @@ void FileLayouts::unshare(const InodePtr& inode, Answer<Done> answer) {
   });
 }
 
+void FileLayouts::prepareRetry(const InodePtr& inode, int error, Answer<Done> next) {
+  if (error == kObjectsAreShared) return unshare(inode, std::move(next));
+  io_.recalls.afterAll([next = std::move(next)] { next(Done{}); });
+}
+
 }  // namespace trainfs::client

@@ -38,18 +38,21 @@ class FileLayouts {
   using Unsharer = std::function<void(InodeId, Answer<Done>)>;
   void setUnsharer(Unsharer unsharer) { unsharer_ = std::move(unsharer); }
 
-  // Wraps the answer of an operation that has access to the inode. If the objects are shared, or
-  // the MDS wants a recall acknowledged first, the operation gives up its access and runs `again`.
+  // The objects are shared, or the MDS wants a recall acknowledged first.
+  static bool needsRetry(int error) { return error == kObjectsAreShared || error == EINPROGRESS; }
+  // Removes the cause of such an error. The caller must not keep its access until `next` runs.
+  void prepareRetry(const InodePtr& inode, int error, Answer<Done> next);
+  // Wraps the answer of an operation that has access to the inode. After such an error, the
+  // operation releases its access and runs `again`.
   template <typename T>
   Answer<T> orAgain(const InodePtr& inode, Answer<T> answer, std::function<void()> again) {
     return [this, inode, answer = std::move(answer), again = std::move(again)](Result<T> result) {
-      if (result.errnoOrZero() == kObjectsAreShared)
-        return unshare(inode, [answer, again](Status unshared) {
-          if (!unshared) return answer(unshared.error());
-          again();
-        });
-      if (result.errnoOrZero() == EINPROGRESS) return io_.recalls.afterAll(again);
-      answer(std::move(result));
+      const int error = result.errnoOrZero();
+      if (!needsRetry(error)) return answer(std::move(result));
+      prepareRetry(inode, error, [answer, again](Status ready) {
+        if (!ready) return answer(ready.error());
+        again();
+      });
     };
   }
 

@@ -4,7 +4,6 @@
 #include <cstring>
 #include <thread>
 
-#include "client/cache/data_validity.h"
 #include "client/cache/read_view.h"
 #include "client/file/read_batch.h"
 #include "striping/layout.h"

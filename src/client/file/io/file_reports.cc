@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/cache/attribute_view.h"
+#include "client/cache/layout_view.h"
 #include "client/cache/open_view.h"
 #include "client/cache/report_view.h"
 #include "client/cache/write_view.h"
@@ -50,35 +51,7 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
     if (!outcome && !gone) return answer(outcome.error());
     // First: between the two the file must not be as if nothing had been written.
     if (!gone && outcome->node) io_.inodes.takeChange(*inode, *outcome->node, askedAt);
-    bool unknown;
-    {
-      const MutexLock lock(inode->mutex);
-      // With a writer it cannot be gone: the MDS does not know of this writer, and will not be
-      // told the size.
-      // But that writer may be a new open, after the mark has ended in order: the last report can
-      // overtake an urgent one, and a resumption omits a closed file that has nothing to report.
-      const bool isCovered =
-          inode->unreported.reported >= basis.upTo && (basis.hadChanges || !stillWriting);
-      const bool wasOvertaken = stillWriting && inode->open.told() != OpenState::Told::kMarked;
-      unknown = gone && basis.marked && inode->open.hasWriters() && !isCovered && !wasOvertaken;
-      if (unknown) inode->losses.add();
-      inode->unreported.noteReported(basis.upTo);
-      inode->recordUnreported();
-      if (outcome && outcome->node) {
-        // takeChange() has ignored this reply, which may come from a leader whose clock is behind.
-        if (outcome->node->attributes.ctime < inode->attributes.ctime) inode->known = false;
-        // It does not count where others have set the size meanwhile.
-        if (outcome->node->attributes.usedBytes == measured.usedBytes)
-          inode->allocation.noteMeasured(measured.changes);
-        noteRoom(*inode, outcome->node->room, basis.takenBytes);
-      }
-      // Not earlier: a restarted MDS must learn of every writer whose last report it may lack.
-      if (!stillWriting) inode->open.lowerTo(OpenState::Told::kOpen);
-      // During a truncation the reply has no size.
-      if (gone || !outcome->node) inode->invalidate(io_.inodes.tick());
-    }
-    if (unknown) return answer(Errno(EIO));
-    answer(Done{});
+    answer(ReportView(*inode).endReport(basis, measured, outcome, io_.inodes, rooms_));
   };
   io_.writeBack.flush(inode,
                       [=, this, op = std::move(op), reported = std::move(reported)]() mutable {
@@ -117,9 +90,7 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
     next(sum);
   };
   io_.writeBack.flush(inode, [=, this] {
-    MutexLock lock(inode->mutex);
-    const auto refs = objectRefsOf(*inode, /*onlyExisting=*/true);
-    lock.unlock();
+    const auto refs = LayoutView(*inode).objects(/*onlyExisting=*/true);
     if (refs.empty()) return next(measured);
     io_.data.stat(refs, asked);
   });
@@ -199,15 +170,7 @@ void FileReports::loseUnreported(uint16_t mdt) {
   for (auto& inode : io_.inodes.all()) {
     if (inode->id.birthMdt() != mdt) continue;
     io_.writeBack.flush(inode, [] {});  // nothing of it is sent, and its memory is free
-    const MutexLock lock(inode->mutex);
-    inode->open.setOrphan(false);
-    dropRoom(*inode);
-    auto& unreported = inode->unreported;
-    if (!unreported.any()) continue;
-    inode->losses.addForHandles();  // the MDS recovers the size from the OSTs
-    unreported = {.changes = unreported.changes, .reported = unreported.changes};
-    inode->recordUnreported();
-    ++lost;
+    if (ReportView(*inode).loseSession(rooms_)) ++lost;
   }
   if (lost != 0)
     spdlog::error(

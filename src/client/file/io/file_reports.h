@@ -52,13 +52,7 @@ class FileReports {
     return awaitCallback<Status>(
         [this, inode](auto done) { reportForRoom(inode, std::move(done)); });
   }
-  void noteRoom(Inode& inode, uint64_t room, uint64_t reported = 0) REQUIRES(inode.mutex) {
-    rooms_.told(inode.taken, QuotaRooms::ownersOf(inode.attributes), reported, room);
-  }
-  void limitRoom(Inode& inode, uint64_t room) REQUIRES(inode.mutex) {
-    rooms_.limit(QuotaRooms::ownersOf(inode.attributes), room);
-  }
-  void dropRoom(Inode& inode) REQUIRES(inode.mutex) { rooms_.drop(inode.taken); }
+  QuotaRooms& rooms() { return rooms_; }
 
   // Makes other clients invalidate their cached pages of the file.
   void tellPages(const InodePtr& inode, Answer<Done> answer);

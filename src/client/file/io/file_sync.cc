@@ -6,8 +6,6 @@
 #include "client/cache/open_view.h"
 #include "client/cache/write_view.h"
 #include "striping/layout.h"
-#include "trainfs/base/logging.h"
-#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::client {
 namespace {
@@ -55,29 +53,8 @@ Task<Status> FileSync::syncObjects(const InodePtr& inode) {
     const auto moved = co_await layouts_.checkMoved(inode, *layout, layout->isShared());
     if (moved && *moved) co_return Done{};
   }
-  const MutexLock lock(inode->mutex);
-  noteSynced(*inode, objects, verifiers);
+  WriteView(*inode).noteSynced(objects, verifiers, io_.inodes.forgotten());
   co_return verifiers ? Status(Done{}) : Status(verifiers.error());
-}
-
-// `verifiers` are those of the sync of `objects`.
-void FileSync::noteSynced(Inode& inode, const UnsyncedObjects& objects,
-                          const Result<Verifiers>& verifiers) {
-  if (verifiers) inode.unsynced.notePastKnown();
-  size_t i = 0;
-  for (auto& [object, change] : objects) {
-    bool known = change.verifier != 0;  // else it was written before the inode was cached
-    // Such an object may be among those that Forgotten had no space for.
-    uint64_t expected = known ? change.verifier : io_.inodes.forgotten().dropped(change.chain);
-    if (!verifiers && known) {
-      inode.unsynced.putBack(object, change, inode.losses);
-    } else if (verifiers && expected != 0 && expected != (*verifiers)[i]) {
-      spdlog::error("file {:x}: object {}: the OSS lost data that was written but not yet synced",
-                    inode.id.value, objectIdHex(object));
-      inode.losses.add();
-    }
-    ++i;
-  }
 }
 
 void FileSync::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {

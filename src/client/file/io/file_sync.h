@@ -24,8 +24,6 @@ class FileSync {
   Task<> finishPause(InodePtr inode, bool sync, std::function<void(bool)> done);
   // The caller has exclusive access to Inode::syncs.
   Task<Status> syncObjects(const InodePtr& inode);
-  void noteSynced(Inode& inode, const UnsyncedObjects& objects, const Result<Verifiers>& verifiers)
-      REQUIRES(inode.mutex);
 
   IoContext& io_;
   FileReports& reports_;

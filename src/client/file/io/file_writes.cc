@@ -2,13 +2,12 @@
 
 #include <linux/fs.h>
 #include <spdlog/spdlog.h>
-#include <sys/stat.h>
 
 #include <algorithm>
 #include <system_error>
 
-#include "client/base/realtime.h"
 #include "client/cache/attribute_view.h"
+#include "client/cache/buffer_view.h"
 #include "client/cache/layout_view.h"
 #include "client/cache/resize_view.h"
 #include "client/cache/write_view.h"
@@ -28,15 +27,6 @@ constexpr std::chrono::milliseconds kExtendRetryDelay{250};
 
 // Quotas apply to the file's owner. Of the writer, the MDS needs to know only whether it is root.
 constexpr uint32_t kNotRoot = 1;
-
-// Every modification must change the mtime, because disk caches rely on that. noteWritten() would
-// ignore the time of a clock that is behind.
-Time modificationTime(const Attributes& recorded) {
-  const Time now = realtime();
-  if (now > recorded.mtime || recorded.mtime > recorded.ctime) return now;
-  if (recorded.mtime.nanoseconds == 999'999'999) return {recorded.mtime.seconds + 1, 0};
-  return {recorded.mtime.seconds, recorded.mtime.nanoseconds + 1};
-}
 
 std::vector<ChainId> chainsKeepingReserve(const std::vector<WritePiece>& pieces) {
   std::vector<ChainId> chains;
@@ -99,6 +89,8 @@ struct FileWrites::Attempt {
   std::vector<WritePiece> pieces;
   FileRange range = {};                   // of the pieces
   std::shared_ptr<WriteSession> session;  // null: the write is never buffered
+
+  PlannedWrite planned() const { return {pieces, range, settings}; }
 };
 
 enum class FileWrites::Step : uint8_t {
@@ -402,7 +394,6 @@ Task<Status> FileWrites::settleTruncation(const InodePtr& inode) {
 }
 
 // Without a space grant, the first write to an object is not buffered, to notice a full OST.
-// It all happens under one lock, so that a recall finds the file unreported.
 WriteBack::Outcome FileWrites::holdBack(const Write& write, const Attempt& attempt) {
   using enum WriteBack::Outcome;
   if (!attempt.session || write.hasLostTurn() || *attempt.evicted) return kRefused;
@@ -412,53 +403,20 @@ WriteBack::Outcome FileWrites::holdBack(const Write& write, const Attempt& attem
       (attempt.range.lengthBytes > WriteBack::kWriteBytesMax ||
        write.offset / kReserveProbeBytes != attempt.range.endBytes() / kReserveProbeBytes))
     return kRefused;
-  bool first;
-  {
-    const MutexLock lock(inode->mutex);
-    auto mayWait = [&](auto& piece) {
-      inode->mutex.assertHeld();
-      auto& object = piece.extent.object;
-      return inode->isInLayout(object) &&
-             (mode == WriteBack::Mode::kBehind || striping::exists(*inode->layout, object));
-    };
-    bool alone = inode->isLent() && inode->open.since(OpenState::Event::kWrite) == 0 &&
-                 io_.coherence.mayCache();
-    bool plain = !(inode->attributes.mode & (S_ISUID | S_ISGID)) && !inode->losses.untold();
-    if (!alone || !plain || !std::ranges::all_of(attempt.pieces, mayWait)) return kRefused;
-    const auto outcome = io_.writeBack.hold(inode, attempt.pieces, mode, attempt.session);
-    if (outcome != kHeld) return outcome;
-    first = noteWrite(*inode, attempt);
-  }
-  if (first) io_.inodes.noteUnreported(inode);
-  return kHeld;
-}
-
-bool FileWrites::noteWrite(Inode& inode, const Attempt& attempt) {
-  bool first = !inode.unreported.any();
-  inode.allocation.noteWrite(attempt.range, inode.present().sizeBytes);
-  inode.unreported.add(attempt.settings, attempt.range.endBytes(),
-                       modificationTime(inode.attributes));
-  inode.recordUnreported();
-  return first;
+  const auto held = BufferView(*inode).hold(
+      attempt.planned(), /*mayCreateObjects=*/mode == WriteBack::Mode::kBehind, io_.coherence,
+      [&](HeldWrites& writes, const Layout& layout) {
+        return io_.writeBack.hold(inode, writes, layout, attempt.pieces, mode, attempt.session);
+      });
+  if (held.isFirstChange) io_.inodes.noteUnreported(inode);
+  return held.outcome;
 }
 
 bool FileWrites::wrote(const Write& write, const Attempt& attempt, const Verifiers& verifiers) {
-  const InodePtr& inode = write.inode;
-  bool first, privileged;
-  {
-    const MutexLock lock(inode->mutex);
-    auto& unreported = inode->unreported;
-    first = noteWrite(*inode, attempt);
-    privileged = write.writer.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
-    unreported.killPrivileges |= privileged;
-    for (size_t i = 0; i < attempt.pieces.size(); ++i) {
-      auto& object = attempt.pieces[i].extent.object;
-      inode->noteUnsynced({object, attempt.pieces[i].extent.chain}, verifiers[i]);
-      inode->noteExisting(object);
-    }
-  }
-  if (first) io_.inodes.noteUnreported(inode);
-  return privileged;
+  const auto stored =
+      WriteView(*write.inode).noteStored(attempt.planned(), verifiers, write.writer.killPrivileges);
+  if (stored.isFirstChange) io_.inodes.noteUnreported(write.inode);
+  return stored.clearsPrivileges;
 }
 
 // A part of a failed change may have happened. A removed file has no mtime left to report.
@@ -467,11 +425,7 @@ void FileWrites::noteMaybeModified(const InodePtr& inode) {
 }
 
 void FileWrites::noteModified(const InodePtr& inode) {
-  {
-    const MutexLock lock(inode->mutex);
-    inode->unreported.add(inode->attributes.settings, 0, modificationTime(inode->attributes));
-    inode->recordUnreported();
-  }
+  WriteView(*inode).noteModified();
   io_.inodes.noteUnreported(inode);
 }
 

@@ -83,8 +83,6 @@ class FileWrites {
   Task<Result<Verifiers>> writeThrough(const Write& write, const Attempt& attempt);
   // After a failed attempt. True: another layout may help. False: the failure stands.
   Task<bool> prepareRetry(Write& write, const Attempt& attempt, Errno error, Ticket& ticket);
-  // True: nothing else is unreported.
-  static bool noteWrite(Inode& inode, const Attempt& attempt) REQUIRES(inode.mutex);
   // True: set-user-ID bits have to go first.
   bool wrote(const Write& write, const Attempt& attempt, const Verifiers& verifiers);
   // A write makes the kernel ask for new times and size, but not for a new mode.

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "client/cache/layout_view.h"
-#include "striping/layout.h"
 
 namespace trainfs::client {
 
@@ -13,14 +12,6 @@ bool IoContext::needsDownOst(Inode& inode) const {
   return layout && std::ranges::any_of(layout->components, [&](const Component& component) {
            return std::ranges::any_of(component.chains, isDown);
          });
-}
-
-std::vector<ObjectRef> objectRefsOf(const Inode& inode, bool onlyExisting) {
-  std::vector<ObjectRef> objects;
-  if (!inode.layout) return objects;
-  for (const auto& placed : striping::objectsOf(inode.id, *inode.layout, onlyExisting))
-    objects.push_back({placed.object, placed.chain});
-  return objects;
 }
 
 void exclusively(const InodePtr& inode, OrderedAccess::Operation operation) {

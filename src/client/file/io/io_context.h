@@ -31,9 +31,6 @@ struct IoContext {
   bool needsDownOst(Inode& inode) const;
 };
 
-// The objects of the file's layout; with `onlyExisting`, those that are known to exist.
-std::vector<ObjectRef> objectRefsOf(const Inode& inode, bool onlyExisting) REQUIRES(inode.mutex);
-
 // Runs `operation` alone on the inode, after the write-backs of mapped pages that have begun.
 void exclusively(const InodePtr& inode, OrderedAccess::Operation operation);
 Task<Access> exclusively(InodePtr inode);

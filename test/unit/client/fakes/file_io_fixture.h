@@ -9,6 +9,7 @@
 
 #include "client/file/file_io.h"
 #include "fake_servers.h"
+#include "lib/cpp/inode_state.h"
 
 namespace trainfs::client::test {
 
@@ -39,7 +40,7 @@ struct FileFixture {
                  done();
                }};
   InodePtr inode = inodes.obtain(kFile);
-  Losses::Mark handle = inode->losses.newMark();
+  Losses::Mark handle = innerState(*inode).losses.newMark();
   Layout layout;
 
   // Two stripes of 64 KiB.
@@ -83,20 +84,19 @@ struct FileFixture {
     return text;
   }
   Attributes present() const {
-    const MutexLock lock(inode->mutex);
-    return inode->present();
+    return AttributeView(*inode).present();
   }
   bool overtaken() const {
-    const MutexLock lock(inode->mutex);
-    return inode->overtaken();
+    const MutexLock lock(innerState(*inode).mutex);
+    return innerState(*inode).overtaken();
   }
   OpenState::Told told() const {
-    const MutexLock lock(inode->mutex);
-    return inode->open.told();
+    const MutexLock lock(innerState(*inode).mutex);
+    return innerState(*inode).open.told();
   }
   void notePastKnown() const {
-    const MutexLock lock(inode->mutex);
-    inode->unsynced.notePastKnown();
+    const MutexLock lock(innerState(*inode).mutex);
+    innerState(*inode).unsynced.notePastKnown();
   }
   const ReportOp& lastReport() { return std::get<ReportOp>(mds.executed.back()); }
 };

@@ -21,8 +21,7 @@ struct AccessFixture : FileFixture {
     REQUIRE(inodes.take(*inode, mds.node, inodes.now()).current);
   }
   Time seen() {
-    const MutexLock lock(inode->mutex);
-    return inode->present().atime;
+    return AttributeView(*inode).present().atime;
   }
   size_t told() {
     times.tell();
@@ -67,9 +66,9 @@ TEST_CASE("nothing is noted where nobody wants it") {
   fixture.times.setPolicy({.files = false, .directories = false});
   CHECK_FALSE(read());
   fixture.times.setPolicy({.files = true, .directories = false});
-  fixture.inode->attributes.flags = FS_NOATIME_FL;
+  innerState(*fixture.inode).attributes.flags = FS_NOATIME_FL;
   CHECK_FALSE(read());
-  fixture.inode->attributes.flags = 0;
+  innerState(*fixture.inode).attributes.flags = 0;
   CHECK(read());
 }
 

@@ -51,10 +51,10 @@ TEST_CASE("a late reply brings a newer layout, but never an older one") {
   const auto askedAt = file.inodes.now();
   file.move();
   file.inodes.take(*file.inode, file.mds.node, askedAt);
-  CHECK(file.inode->layout->generation == 2);
+  CHECK(innerState(*file.inode).layout->generation == 2);
   file.inodes.take(*file.inode, old, file.inodes.now());
   file.inodes.takeLayout(*file.inode, old);
-  CHECK(file.inode->layout->generation == 2);
+  CHECK(innerState(*file.inode).layout->generation == 2);
 }
 
 TEST_CASE("a layout without chains can be replaced by one with fewer components") {
@@ -65,9 +65,9 @@ TEST_CASE("a layout without chains can be replaced by one with fewer components"
   const auto other = file.inodes.obtain({8});
   file.inodes.take(*other, file.mds.node, file.inodes.now());
   file.inodes.takeChange(*other, placed, file.inodes.now());
-  CHECK(*other->layout == *placed.layout);
+  CHECK(*innerState(*other).layout == *placed.layout);
   file.inodes.takeLayout(*other, file.mds.node);
-  CHECK(*other->layout == *placed.layout);
+  CHECK(*innerState(*other).layout == *placed.layout);
 }
 
 TEST_CASE("a read whose objects a move has destroyed is repeated") {

@@ -8,7 +8,7 @@ using namespace trainfs::client::test;
 
 TEST_CASE("changes lost with a session are an error at the next fsync, once", "[client]") {
   FileFixture f;
-  f.inode->losses.add();
+  innerState(*f.inode).losses.add();
   f.notePastKnown();
   Status status(Done{});
   f.files.syncs().sync(f.inode, f.handle, [&](Status result) { status = result; });
@@ -26,14 +26,14 @@ TEST_CASE("a server that lost what was not synced makes each open handle's next 
     f.script.answerAll();
     return status.errnoOrZero();
   };
-  auto other = f.inode->losses.newMark();
+  auto other = innerState(*f.inode).losses.newMark();
   f.write(0, "lost");
   f.data.verifier = 2;  // its machine was started anew
   REQUIRE(sync(f.handle) == EIO);
   REQUIRE(sync(f.handle) == 0);
   REQUIRE(sync(other) == EIO);
   REQUIRE(sync(other) == 0);
-  auto later = f.inode->losses.newMark();
+  auto later = innerState(*f.inode).losses.newMark();
   REQUIRE(sync(later) == 0);
 
   // Between two writes; the second of which is safe.
@@ -76,7 +76,7 @@ TEST_CASE("a report that another one or the end of the writing overtakes loses n
     REQUIRE(f.script.answer("report"));
   }
   CHECK(urgent.ok());
-  CHECK(!f.inode->losses.untold());
+  CHECK(!innerState(*f.inode).losses.untold());
 }
 
 // EIO at the close of files that were written, read elsewhere and written anew while a server was
@@ -94,7 +94,7 @@ TEST_CASE("the end of the writing overtakes a report also after a resumption", "
   f.mds.executeError = ESTALE;
   REQUIRE(f.script.answer("report"));
   CHECK(urgent.ok());
-  CHECK(!f.inode->losses.untold());
+  CHECK(!innerState(*f.inode).losses.untold());
 }
 
 TEST_CASE("a writer whom the MDS does not know has lost what he reports", "[client]") {
@@ -126,7 +126,7 @@ TEST_CASE("what a server lost is told although the kernel forgot the file in bet
 
   f.inode = f.inodes.obtain(kFile);
   f.inodes.take(*f.inode, f.mds.node, f.inodes.now());
-  f.handle = f.inode->losses.newMark();
+  f.handle = innerState(*f.inode).losses.newMark();
   f.data.verifier = 2;  // its machine was started anew
   auto sync = [&] {
     Status status = Done{};

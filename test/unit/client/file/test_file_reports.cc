@@ -19,7 +19,7 @@ TEST_CASE("the last close reports size and objects, then lets go", "[client]") {
   CHECK(f.told() >= OpenState::Told::kWriting);  // until it is answered
   f.script.answer("report");
   CHECK(f.told() < OpenState::Told::kWriting);
-  CHECK(!f.inode->unreported.any());
+  CHECK(!innerState(*f.inode).unreported.any());
   CHECK(f.script.asked() == Names{"release"});
 }
 

@@ -25,7 +25,7 @@ TEST_CASE("truncation has the MDS cut the objects that reach beyond", "[client]"
   f.script.answer("setattr");
   REQUIRE(taken.ok());
   CHECK(taken->attributes.sizeBytes == 10);
-  CHECK(f.inode->unreported.any());  // which objects exist
+  CHECK(innerState(*f.inode).unreported.any());  // which objects exist
 }
 
 TEST_CASE("a file without objects is truncated without asking an OST", "[client]") {
@@ -149,7 +149,7 @@ TEST_CASE("what another client has cut is reported under its old count before a 
   // What is written now is written under the new count.
   f.write(10, "abc");
   CHECK(f.present().sizeBytes == 13);
-  CHECK(f.inode->unreported.settings == 1);
+  CHECK(innerState(*f.inode).unreported.settings == 1);
 }
 
 TEST_CASE("a write that was sent before a truncation is known and answered after it", "[client]") {

@@ -57,7 +57,7 @@ TEST_CASE("a killed caller's write that may happen is waited for by what comes l
 
 TEST_CASE("a killed caller's write that waited for the layout is not sent", "[client]") {
   FileFixture f;
-  f.inode->layout = nullptr;  // its chains were never known
+  innerState(*f.inode).layout = nullptr;  // its chains were never known
   f.layout.components[0].chains.clear();
   f.tell();
   f.inodes.take(*f.inode, f.mds.node, f.inodes.now());

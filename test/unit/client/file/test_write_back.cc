@@ -80,7 +80,7 @@ TEST_CASE("no server hears of a file before what is held of it is written") {
   }
   CHECK(f.script.asked() == Names{"write"});
   f.script.answer("write");
-  CHECK(f.inode->held.empty());
+  CHECK(innerState(*f.inode).held.empty());
   CHECK(f.script.asked().size() == 1);
   f.script.answerAll();
 }

@@ -71,15 +71,15 @@ struct BehindWithNewObject : Behind {
                             .exists = {true, false}};
     tell();
     {
-      const MutexLock lock(inode->mutex);
-      inode->layout = mds.node.layout;
+      const MutexLock lock(innerState(*inode).mutex);
+      innerState(*inode).layout = mds.node.layout;
     }
     REQUIRE(put(kMiB, "new"));
     REQUIRE_FALSE(hasObject());
   }
   bool hasObject() const {
-    const MutexLock lock(inode->mutex);
-    return inode->layout->components[0].exists[1];
+    const MutexLock lock(innerState(*inode).mutex);
+    return innerState(*inode).layout->components[0].exists[1];
   }
 };
 
@@ -89,8 +89,8 @@ TEST_CASE("a file has blocks while its very first write is buffered") {
   f.layout.components[0].exists = {false};
   f.tell();
   {
-    const MutexLock lock(f.inode->mutex);
-    f.inode->layout = f.mds.node.layout;
+    const MutexLock lock(innerState(*f.inode).mutex);
+    innerState(*f.inode).layout = f.mds.node.layout;
   }
   REQUIRE(f.put(0, std::string(100'000, 'x')));
   CHECK(f.present().usedBytes >= 100'000);
@@ -178,9 +178,12 @@ struct Process {
 
   void hold(uint64_t offset, const std::string& text) {
     const WritePiece piece{{kObject, {}, offset, text.size()}, std::as_bytes(std::span(text))};
-    const MutexLock lock(inode->mutex);
-    REQUIRE(writeBack.hold(inode, {&piece, 1}, WriteBack::Mode::kGather, writeBack.session(0)) ==
-            WriteBack::Outcome::kHeld);
+    const Layout layout{kObject.generation,
+                        {{.stripeCount = 1, .chains = {ChainId{0}}, .exists = {true}}}};
+    const MutexLock lock(innerState(*inode).mutex);
+    REQUIRE(writeBack.hold(inode, innerState(*inode).held, layout, {&piece, 1},
+                           WriteBack::Mode::kGather,
+                           writeBack.session(0)) == WriteBack::Outcome::kHeld);
   }
   // A successor's view of the same memory.
   std::unique_ptr<RecordFile> pass() const {
@@ -228,7 +231,7 @@ TEST_CASE("a successor sends buffered writes in order, and only in their session
   CHECK(second.script.asked() == (session == 5 ? Names{"write"} : Names{}));
   second.script.answerAll();
   CHECK(flushed);
-  CHECK(second.inode->losses.untold() == (session != 5));
+  CHECK(innerState(*second.inode).losses.untold() == (session != 5));
   if (session != 5) expected.clear();
   CHECK(std::ranges::equal(second.data.objects[Process::kObject],
                            std::as_bytes(std::span(expected))));

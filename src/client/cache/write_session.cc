@@ -1,4 +1,4 @@
-#include "client/file/write_session.h"
+#include "client/cache/write_session.h"
 
 #include "trainfs/protocol/bulk.h"
 
