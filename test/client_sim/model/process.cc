@@ -195,7 +195,8 @@ bool Process::rename(const Name& from, const Name& to, bool exchanges) {
       model_.possibleValues(target.fact, call.begunAt, caller_.pid) == std::vector{replaced->value};
   call.end(error, {ENOENT, ENOTEMPTY});
   isCopyRefused_ |= error == EIO;
-  if (isKnown) {
+  // A rename that takes effect later moves whatever has the name by then.
+  if (isKnown && source.state != Change::State::kInDoubt) {
     source.value = exchanges ? replaced->value : 0;
     target.value = moved.value;
     if ((error == ENOENT && !call.namesRemovedInode()) ||
