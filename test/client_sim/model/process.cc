@@ -199,6 +199,8 @@ bool Process::rename(const Name& from, const Name& to, bool exchanges) {
   if (isKnown && source.state != Change::State::kInDoubt) {
     source.value = exchanges ? replaced->value : 0;
     target.value = moved.value;
+  }
+  if (isKnown) {
     if ((error == ENOENT && !call.namesRemovedInode()) ||
         (error == ENOTEMPTY && model_.isCertainlyEmpty(*replaced, call.begunAt)))
       fail("no cause: rename fails with %s, inode %lx", strerrorname_np(error), moved.value);
