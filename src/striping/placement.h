@@ -17,6 +17,7 @@ struct OstSpace {
   uint64_t totalBytes = 0, availableBytes = 0;
   uint64_t files = 0, freeFiles = 0;  // 0 of 0: its file system makes inodes as they are needed
   bool eligible = true;  // false: not in the pool, and so for those only who ask for it by name
+  uint64_t report = 0;   // grows with each report of the OST, also if its space is unchanged
 };
 
 // OSTs are about equally full as long as the free space of any two differs by no more than this

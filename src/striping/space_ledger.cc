@@ -1,6 +1,7 @@
 #include "striping/space_ledger.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "protocol/space_reserve.h"
@@ -19,7 +20,6 @@ uint64_t deduct(uint64_t& amount, uint64_t by) {
 
 SpaceLedger::Account& SpaceLedger::update(const OstSpace& ost, Instant now) {
   Account& account = accounts_[ost.index];
-  const bool isNewReport = ost.availableBytes != account.availableBytes;
   if (ost.availableBytes < account.availableBytes) {
     uint64_t unwritten = account.promisedBytes - account.writtenBytes;
     deduct(account.estimatedBytes, deduct(unwritten, account.availableBytes - ost.availableBytes));
@@ -33,13 +33,11 @@ SpaceLedger::Account& SpaceLedger::update(const OstSpace& ost, Instant now) {
     account.estimatedBytes >>= std::min<int64_t>(halvings, 63);
     account.decayedAt = now;
   }
-  if (std::chrono::abs(now - account.fullSince) >= (isNewReport ? kFullMin : kFullMax))
-    account.full = false;
   return account;
 }
 
 Headroom SpaceLedger::headroomOf(const OstSpace& ost, const Account& account) {
-  if (account.full) return {};
+  if (account.refutedReport == ost.report) return {};
   Headroom room{.reported = ost.availableBytes};
   deduct(room.reported, spillReserveBytes(ost.totalBytes));
   room.unpromised = room.reported;
@@ -101,9 +99,7 @@ void SpaceLedger::releaseEnded(const std::function<bool(InodeId)>& isMoving, Ins
 
 void SpaceLedger::noteFull(const OstSpace& ost, Instant now) {
   Account& account = update(ost, now);
-  if (!account.full) ++version_;
-  account.full = true;
-  account.fullSince = now;
+  if (std::exchange(account.refutedReport, ost.report) != ost.report) ++version_;
 }
 
 }  // namespace trainfs::striping

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <unordered_map>
 
 #include "striping/placement.h"
@@ -28,8 +29,6 @@ class SpaceLedger {
 
   static constexpr uint64_t kNewObjectBytes = 64 * kMiB;  // at most a sixteenth of the OST
   static constexpr Instant kEstimateHalfLife{2000};
-  // A report that is at least kFullMin newer ends a note earlier.
-  static constexpr Instant kFullMin{1000}, kFullMax{5000};
   // A move is stored some time after it was placed.
   static constexpr Instant kPromiseMin{2000};
 
@@ -41,6 +40,7 @@ class SpaceLedger {
   void promise(InodeId file, const OstSpace& ost, uint64_t bytes, Instant now);
   void release(InodeId file);
   void releaseEnded(const std::function<bool(InodeId)>& isMoving, Instant now);
+  // The OST counts as full until its next report. It sends one at once when it fills up.
   void noteFull(const OstSpace& ost, Instant now);
 
   // Grows when choices that were derived from headroom() are stale. With n OSTs, that takes at
@@ -54,8 +54,8 @@ class SpaceLedger {
     uint64_t writtenBytes = 0;  // the part of promisedBytes that reports have shown
     uint64_t estimatedBytes = 0;
     uint64_t unnoticedBytes = 0;  // given away since it last raised the version
-    Instant decayedAt{}, fullSince{};
-    bool full = false;
+    Instant decayedAt{};
+    std::optional<uint64_t> refutedReport;  // a writer has found the OST full since this one
   };
   struct Promise {
     Instant madeAt{};

@@ -124,6 +124,22 @@ TEST_CASE("a move gets only space that is not promised to another") {
   CHECK(mentions(place(4, 1).message, "is being drained"));
 }
 
+TEST_CASE("an OST that was filled and emptied again takes the next extension") {
+  ThreeCopies t(2);
+  Choices& choices = t.fixture.server->core().mutations.choices;
+  const auto report = [&](uint64_t availableBytes) {
+    REQUIRE(t.table().renew(0, t.table().find(0)->registration,
+                            {.totalBytes = 100 * kGiB, .availableBytes = availableBytes}));
+  };
+  const auto extend = [&] { return choices.placeFor({.copies = 1}, {.avoid = {{1}}}).error; };
+  report(100 * kGiB);
+  choices.noteFull({0});
+  CHECK(extend() == ENOSPC);
+  report(0);
+  report(100 * kGiB);
+  CHECK(extend() == 0);
+}
+
 TEST_CASE("a file waits for its chains instead of getting fewer copies") {
   ThreeCopies t;
   const InodeId file = t.client.create("f", true);

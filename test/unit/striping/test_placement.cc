@@ -239,15 +239,17 @@ TEST_CASE("a promise counts until reports show its bytes, or its move ends") {
   REQUIRE(ledger.headroom(ost(0, 46 * kGiB), now).unpromised == room - (4 * kGiB));
 }
 
-TEST_CASE("an OST that has refused a writer is full until a later report") {
+TEST_CASE("an OST that has refused a writer is full until its next report") {
   SpaceLedger ledger;
   const SpaceLedger::Instant now{10'000};
   const uint64_t version = ledger.version();
-  for (const uint32_t index : {0, 1}) ledger.noteFull(ost(index), now);
+  OstSpace refusing = ost(0);
+  ledger.noteFull(refusing, now);
   REQUIRE(ledger.version() > version);
-  REQUIRE(ledger.headroom(ost(0), now + SpaceLedger::kFullMin).reported == 0);
-  REQUIRE(ledger.headroom(ost(0), now + SpaceLedger::kFullMax).reported > 0);
-  REQUIRE(ledger.headroom(ost(1, 49 * kGiB), now + SpaceLedger::kFullMin).reported > 0);
+  REQUIRE(ledger.headroom(refusing, now).reported == 0);
+  REQUIRE(ledger.headroom(ost(1), now).reported > 0);
+  ++refusing.report;
+  REQUIRE(ledger.headroom(refusing, now).reported > 0);
 }
 
 TEST_CASE("estimates never take more than half of the space, and nothing stays counted") {

@@ -48,7 +48,8 @@ striping::OstSpace Ost::placementSpace() const {
           .totalBytes = space.totalBytes,
           .availableBytes = space.availableBytes,
           .files = space.files,
-          .freeFiles = space.freeFiles};
+          .freeFiles = space.freeFiles,
+          .report = reports};
 }
 
 OstTable::OstTable(const View& view, kj::Timer& timer, const ServerOptions& options)
@@ -280,6 +281,7 @@ void OstTable::setState(Ost& ost, bool active, const Space& space) {
   active_ = active_ - ost.active + active;
   ost.active = active;
   ost.space = space;
+  if (active) ++ost.reports;
 }
 
 void OstTable::deactivate(Ost& ost, const char* why) {

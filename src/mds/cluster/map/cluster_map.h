@@ -29,6 +29,7 @@ namespace trainfs::mds {
 struct Ost {
   OstRecord record;
   Space space;
+  uint64_t reports = 0;         // how often it has reported `space` to this leader
   ConnectionStats connections;  // of its OSS, as of the last renewal
   bool active = false;
   bool awaited = false;  // known from the store, not back yet, and not given up
