@@ -1,22 +1,25 @@
 """Runs a researcher's everyday work against a mounted directory. tools/bench calls this program.
 
-It needs Debian's python3-numpy, whose files are the environment that it unpacks.
+It needs root, rsync, and Debian's python3-numpy, whose files are the environment that it unpacks.
 docs/contributors/benchmarks.md defines the rows.
 """
 
 import argparse
 import json
 import mmap
+import multiprocessing
 import os
 import random
+import shutil
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 KIB = 1 << 10
 MIB = 1 << 20
@@ -24,6 +27,9 @@ PYTHON = "/usr/bin/python3"
 PACKAGES = "/usr/lib/python3/dist-packages"
 SAMPLE_BYTES = 100 * KIB
 SAMPLE_FOLDERS = 20
+OTHER_USER = 65534  # and group
+CHUNK_BYTES, COMMIT_BYTES = 20_000, 2_000
+RANKS, READS_PER_TASK, READ_BYTES = 4, 50, 16 * KIB
 
 
 def execute(*command: str | Path, **environment: str) -> None:
@@ -54,13 +60,90 @@ def read_mapped(path: Path) -> None:
             pass
 
 
+def content(path: Path, size_bytes: int) -> bytes:
+    """Each file name has other bytes."""
+    return random.Random(path.name).randbytes(size_bytes)
+
+
+def store(path: Path, data: bytes, sync: bool = False) -> None:
+    with open(path, "wb", buffering=0) as file:
+        file.write(data)
+        if sync:
+            os.fsync(file.fileno())
+
+
 def write_sample(path: Path) -> None:
-    write(path, SAMPLE_BYTES, SAMPLE_BYTES, sync=False)
+    store(path, content(path, SAMPLE_BYTES))
 
 
-def in_workers(work: Callable[[Path], None], paths: list[Path]) -> None:
-    with ProcessPoolExecutor(4) as pool:
-        list(pool.map(work, paths, chunksize=25))
+def publish(path: Path, size_bytes: int, sync: bool = False) -> None:
+    temporary = Path(f"{path}.partial")
+    store(temporary, content(path, size_bytes), sync)
+    os.replace(temporary, path)
+
+
+def verify(path: Path, size_bytes: int) -> None:
+    if path.read_bytes() != content(path, size_bytes):
+        raise OSError(f"{path} has wrong data")
+
+
+def verify_published(paths: list[Path], size_bytes: int) -> None:
+    if wrong := set(paths[0].parent.iterdir()) ^ set(paths):
+        raise OSError(f"{len(wrong)} files are missing or left over, such as {min(wrong)}")
+    in_workers(partial(verify, size_bytes=size_bytes), paths)
+
+
+def become_other_user(directory: Path) -> None:
+    os.chdir(directory)
+    os.setgroups([])
+    os.setgid(OTHER_USER)
+    os.setuid(OTHER_USER)
+
+
+def in_workers(
+    work: Callable[[Any], None],
+    items: Sequence[Any],
+    workers: int = 4,
+    batch: int = 25,
+    start: Callable[[], None] | None = None,
+) -> None:
+    with ProcessPoolExecutor(workers, multiprocessing.get_context("fork"), start) as pool:
+        list(pool.map(work, items, chunksize=batch))
+
+
+class RandomReads:
+    """Tasks that each open one of a few files, and read it at random offsets. They keep the data for `verify`."""
+
+    received: mmap.mmap  # The workers inherit it.
+
+    def __init__(self, folder: Path, tasks: int, file_mib: int) -> None:
+        self.paths = [folder / f"rank{rank}" for rank in range(RANKS)]
+        self.tasks, self.file_bytes = range(tasks), file_mib * MIB
+        RandomReads.received = mmap.mmap(-1, tasks * READS_PER_TASK * READ_BYTES, mmap.MAP_SHARED | mmap.MAP_POPULATE)
+        folder.mkdir()
+        for path in self.paths:
+            publish(path, self.file_bytes, sync=True)
+
+    def reads(self, task: int) -> list[tuple[int, slice]]:
+        """Returns the offset of each read in the file, and its place in `received`."""
+        return [
+            (random.Random(each).randrange(self.file_bytes - MIB), slice(each * READ_BYTES, (each + 1) * READ_BYTES))
+            for each in range(task * READS_PER_TASK, (task + 1) * READS_PER_TASK)
+        ]
+
+    def run(self, task: int) -> None:
+        descriptor = os.open(self.paths[task % RANKS], os.O_RDONLY)
+        for offset, place in self.reads(task):
+            self.received[place] = os.pread(descriptor, READ_BYTES, offset)
+        os.close(descriptor)
+
+    def verify(self) -> None:
+        for rank, path in enumerate(self.paths):
+            data = content(path, self.file_bytes)
+            for task in self.tasks[rank::RANKS]:
+                for offset, place in self.reads(task):
+                    if self.received[place] != data[offset : offset + READ_BYTES]:
+                        raise OSError(f"{path} has wrong data at offset {offset}")
 
 
 class Day:
@@ -71,15 +154,19 @@ class Day:
         self.wanted = set(arguments.rows.split(","))
         self.rows: dict[str, dict[str, float | str]] = {}
 
+    def empty_caches(self) -> None:
+        if self.remount:
+            execute("sh", "-c", self.remount)
+            execute(PYTHON, "-c", "import numpy")  # Local programs and libraries must not be cold.
+
     def row(
         self, name: str, amount: int, unit: str, work: Callable[[], None], cold: bool = False, needed_by: str = ""
     ) -> None:
         """`needed_by` names the later rows that depend on this work."""
         if not self.wanted & {name, *needed_by.split()}:
             return
-        if cold and self.remount:
-            execute("sh", "-c", self.remount)
-            execute(PYTHON, "-c", "import numpy")  # Local programs and libraries must not be cold.
+        if cold:
+            self.empty_caches()
         start = time.perf_counter()
         work()
         value = round(amount / (time.perf_counter() - start), 3)
@@ -106,11 +193,20 @@ class Day:
         for path in paths[:SAMPLE_FOLDERS]:
             path.parent.mkdir(parents=True)
         writing, epoch = partial(in_workers, write_sample, paths), partial(in_workers, read, paths)
-        self.row("write_samples_x4", count, "files/s", writing, needed_by="epoch_cold_x4 epoch_again_x4")
+        later_epochs = "epoch_again_x4 epoch_other_user_x4"
+        self.row("write_samples_x4", count, "files/s", writing, needed_by=f"epoch_cold_x4 {later_epochs}")
         random.Random(1).shuffle(paths)
-        self.row("epoch_cold_x4", count, "files/s", epoch, cold=True, needed_by="epoch_again_x4")
+        self.row("epoch_cold_x4", count, "files/s", epoch, cold=True, needed_by=later_epochs)
         random.Random(2).shuffle(paths)
         self.row("epoch_again_x4", count, "files/s", epoch)
+        if "epoch_other_user_x4" in self.wanted:
+            # The paths cross the mount point, as a job's do, but no directory above it that may be private.
+            base = self.top.parent.parent
+            paths = [path.relative_to(base) for path in paths]
+            as_other_user = partial(in_workers, items=paths, start=partial(become_other_user, base))
+            as_other_user(partial(verify, size_bytes=SAMPLE_BYTES))
+            random.Random(3).shuffle(paths)
+            self.row("epoch_other_user_x4", count, "files/s", partial(as_other_user, read))
 
     def environment(self, local: str) -> None:
         users = "import_cold du_cold copy_tree_out_cold remove_tree"
@@ -129,10 +225,47 @@ class Day:
         self.row("copy_tree_out_cold", count, "files/s", copying, cold=True, needed_by="remove_tree")
         self.row("remove_tree", count, "files/s", partial(execute, "rm", "-r", tree))
 
+    def renames(self, local: str) -> None:
+        """A new client verifies the files, so that they come from the servers."""
+        if not self.wanted & {"rsync_tree", "write_rename_x4", "fsync_rename_x4"}:
+            return
+        self.empty_caches()
+        checks = []
+        if "rsync_tree" in self.wanted:
+            source, target = Path(local, "sources"), self.top / "synced"
+            shutil.copytree(f"{PACKAGES}/numpy", source, ignore=shutil.ignore_patterns("__pycache__"))
+            count = sum(path.is_file() for path in source.rglob("*"))
+            execute("rsync", "--version")  # It must not be cold.
+            self.row("rsync_tree", count, "files/s", partial(execute, "rsync", "-a", f"{source}/", f"{target}/"))
+            checks.append(partial(subprocess.run, ["diff", "-rq", source, target], check=True))
+        for name, files, size_bytes, sync in (
+            ("write_rename_x4", 1000, CHUNK_BYTES, False),
+            ("fsync_rename_x4", 400, COMMIT_BYTES, True),
+        ):
+            if name in self.wanted:
+                share = max(1, round(files * self.scale / 4))
+                paths = [self.top / name / str(number) for number in range(4 * share)]
+                paths[0].parent.mkdir()
+                work = partial(publish, size_bytes=size_bytes, sync=sync)
+                self.row(name, len(paths), "files/s", partial(in_workers, work, paths, batch=share))
+                checks.append(partial(verify_published, paths, size_bytes))
+        self.empty_caches()
+        for check in checks:
+            check()
+
+    def random_reads(self) -> None:
+        if "random_16k_cold_x16" not in self.wanted:
+            return
+        share = max(1, round(2 * self.scale))
+        reads = RandomReads(self.top / "step", 16 * share, max(2, round(64 * self.scale)))
+        work = partial(in_workers, reads.run, reads.tasks, workers=16, batch=share)
+        self.row("random_16k_cold_x16", len(reads.tasks) * READS_PER_TASK, "reads/s", work, cold=True)
+        reads.verify()
+
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("dir", type=Path, metavar="DIR", help="an empty directory on the file system under test")
+    parser.add_argument("dir", type=Path, metavar="DIR", help="an empty directory in the root of the mount under test")
     parser.add_argument("--rows", required=True, metavar="ROW,...", help="rows to run")
     parser.add_argument("--scale", type=float, default=1.0, metavar="F", help="multiply the amount of data by F")
     parser.add_argument("--remount", metavar="CMD", help="shell command that empties the caches")
@@ -143,6 +276,8 @@ def main() -> None:
     day.samples()
     with tempfile.TemporaryDirectory(dir="/dev/shm") as local:
         day.environment(local)
+        day.renames(local)
+    day.random_reads()
     if unknown := day.wanted - day.rows.keys():
         parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
     if arguments.json:

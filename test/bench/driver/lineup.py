@@ -22,6 +22,7 @@ from systems import (
     ReplicatedTrainfs,
     System,
     Trainfs,
+    write_behind_options,
 )
 
 SITE, SYNCHRONOUS, DISTANT = "trainfs", "trainfs-sync", "trainfs-2ms"
@@ -95,11 +96,6 @@ def at_site(site: Site, variants: list[str]) -> dict[str, Factory]:
     }
 
 
-def has_write_behind(build: str) -> bool:
-    done = subprocess.run([f"{build}/tools/mkfs.trainfs", "--help"], capture_output=True, text=True, check=False)
-    return "--write-behind" in done.stdout
-
-
 def with_release(systems: dict[str, Factory], release: str, site: Site | None) -> dict[str, Factory]:
     """Adds the release's counterparts, each right after its system. `release` is a commit or a build directory."""
     twins: dict[str, Callable[..., System]] = {"trainfs": Trainfs, NETWORK: partial(Trainfs, options="nolocal_reads")}
@@ -116,10 +112,9 @@ def with_release(systems: dict[str, Factory], release: str, site: Site | None) -
     if not os.access(f"{build}/src/mds/trainfs-mds", os.X_OK):
         raise BenchError(f"--release {release}: {build} is not a build directory of trainfs")
     if site and SITE in systems:
-        synchronous = twins.pop(SYNCHRONOUS)
-        if not has_write_behind(build):
+        del twins[SYNCHRONOUS]
+        if not write_behind_options(build):
             notice(f"{release} has no write-behind, so it runs without")
-            twins[SITE] = synchronous
     both = {}
     for name, make in systems.items():
         both[name] = make

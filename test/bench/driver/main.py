@@ -25,8 +25,8 @@ With --site, each system stores three copies, and its client is in a network nam
 the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs` and
 `training`. The default is --results bench-site.json.
 
-trainfs      3 MDSs, 3 OSTs in 3 racks, keys and write-behind, with -o nolocal_reads
-trainfs-sync the same without write-behind
+trainfs      3 MDSs, 3 OSTs in 3 racks, keys, write-behind and queued renames, with -o nolocal_reads
+trainfs-sync the same without write-behind and queued renames
 trainfs-2ms  trainfs at a round-trip time of 2 ms; only write_8k_fsync and read_1m_cold are measured
 glusterfs, moosefs
              3 bricks with `replica 3`; 3 chunkservers with goal 3
@@ -253,6 +253,7 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> None:
     args = parse_arguments()
+    os.umask(0o022)  # One row reads as another user.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # The exception unmounts the system on its way out.
     try:
         if args.page and not args.show:

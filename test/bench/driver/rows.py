@@ -45,11 +45,16 @@ EVERYDAY = (
     "write_samples_x4",
     "epoch_cold_x4",
     "epoch_again_x4",
+    "epoch_other_user_x4",
     "untar_environment",
     "import_cold",
     "du_cold",
     "copy_tree_out_cold",
     "remove_tree",
+    "rsync_tree",
+    "write_rename_x4",
+    "fsync_rename_x4",
+    "random_16k_cold_x16",
 )
 DISTANCE = ("write_8k_fsync", "read_1m_cold")  # also measured over a longer link
 # Measured by workloads.py.

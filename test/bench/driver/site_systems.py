@@ -8,7 +8,7 @@ from typing import TextIO
 from commands import MINICLUSTER, program, run
 from link import Link
 from rows import AT_SITE, DISTANCE, EVERYDAY, TRAINING
-from systems import Local, Replicated
+from systems import Local, Replicated, write_behind_options
 
 DROP_CACHES = "sync && echo 1 >/proc/sys/vm/drop_caches"
 SETTLE_SECONDS = 1  # for a new client to connect to all servers
@@ -65,7 +65,7 @@ class SiteTrainfs(SitePeer):
         super().__init__(name, directory, site)
         self.build = build
         self.shape = ["--mds", "3", "--osts", "3", "--racks", "3", "--auth", "--manager"]
-        self.shape += ["--default-layout", "progressive", *(["--write-behind"] if write_behind else [])]
+        self.shape += ["--default-layout", "progressive", *(write_behind_options(build) if write_behind else [])]
         self.options = ",".join(filter(None, ["nolocal_reads", options]))
         if build:
             self.environment["TRAINFS_BUILD"] = build

@@ -20,6 +20,12 @@ DEPS = os.environ.get("TRAINFS_DEPS", "/opt/trainfs-deps")
 READAHEAD_KB = 4096  # the same as trainfs
 
 
+def write_behind_options(build: str) -> list[str]:
+    """Returns the options of `minicluster up` for all that a build can queue. An empty `build` is this checkout's."""
+    usage = output(f"{build}/tools/mkfs.trainfs" if build else program("mkfs.trainfs"), "--help")
+    return [option for option in ("--write-behind", "--queued-renames") if option in usage]
+
+
 class System:
     """A peer, run by its script in test/bench/peers. All its files are in `directory`."""
 

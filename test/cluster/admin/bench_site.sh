@@ -8,6 +8,15 @@
 unshare --net true || skip "this machine does not allow network namespaces"
 has() { grep -Eq "$1" "${2:-out}" || fail "no line matches '$1': $(cat "${2:-out}")"; }
 
+# Each row that verifies its data notices when a remount damages it.
+mkdir mount
+for row in epoch_other_user_x4 rsync_tree write_rename_x4 fsync_rename_x4 random_16k_cold_x16; do
+  mkdir mount/$row
+  ! python3 "$ROOT/test/bench/everyday.py" "$WORK/mount/$row" --scale 0.01 --rows $row \
+    --remount "find mount/$row -type f -exec shred --exact -n 1 {} +" >out 2>&1 || fail "$row accepted wrong data"
+  has 'has wrong data|^Files .* differ$'
+done
+
 "$ROOT/tools/bench" --site --keep-caches --turns 1 --scale 0.01 --dir "$WORK/bench" --results results \
   --only trainfs,trainfs-2ms,local --release "$build" --rows 'everyday,cpu_per_gb_*' >out &
 bench=$!
@@ -24,7 +33,7 @@ import json
 with open("results") as file:
     results = json.load(file)
 turns = {turn["system"]: turn["rows"] for turn in results["turns"]}
-assert len(turns["trainfs"]) == 17, turns["trainfs"]
+assert len(turns["trainfs"]) == 22, turns["trainfs"]
 turns["moosefs"] = {name: dict(row) for name, row in turns["trainfs"].items()}
 results["turns"].append({"system": "moosefs", "rows": turns["moosefs"]})
 for system, value in {"trainfs": 2, "moosefs": 1, "local": 8, "trainfs@build": 4}.items():
@@ -36,7 +45,7 @@ with open("results", "w") as file:
 END
 cp "$ROOT/docs/contributors/benchmarks.md" page.md
 "$ROOT/tools/bench" --show results --page page.md >out
-has '^\| write_8m_fsync +\| +1.7 \| +2.00 \| +0.25 \| +met \|$'
+has '^\| write_8m_fsync +\| +1.8 \| +2.00 \| +0.25 \| +met \|$'
 has '^\| epoch_cold_x4 +\| +2.3 \| +2.00 \| +0.25 \| +missed \|$'
 has '^\| read_1m_cold +\| +2.3 \| +2.00 \| +1.00 \| +met \|$'
 has '^\| du_cold +\| +1 (\| +0.50 ){3}\| +0.9 \| +missed \|$'
