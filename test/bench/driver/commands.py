@@ -50,6 +50,11 @@ def program(name: str) -> str:
         raise BenchError(failure) from None
 
 
+def tfs_of(build: str) -> str:
+    """An empty `build` is this checkout's."""
+    return f"{build}/tools/tfs/tfs" if build else program("tfs")
+
+
 def proc_field(path: str, name: str) -> str:
     """Returns the first value of `name` in a file of /proc."""
     with open(path) as file:

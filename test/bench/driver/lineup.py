@@ -30,7 +30,7 @@ DISTANT_RTT_MS = 2
 RELEASE_MARK = "@"  # SYSTEM@RELEASE is that system with the programs of the release.
 NETWORK = "trainfs-network"
 ASYNC = "trainfs-async"
-SERVERS = "trainfs-servers"
+SERVERS, TIMED = "trainfs-servers", "trainfs-cpu"
 OVER_NETWORK = (NETWORK, ASYNC)
 NO_KEYS, KEYS, ENCRYPTED = "trainfs-no-keys", "trainfs-keys", "trainfs-encrypt"
 LOCAL_NO_KEYS, LOCAL_KEYS = "trainfs-local-no-keys", "trainfs-local-keys"
@@ -99,8 +99,7 @@ def at_site(site: Site, variants: list[str]) -> dict[str, Factory]:
 def with_release(systems: dict[str, Factory], release: str, site: Site | None) -> dict[str, Factory]:
     """Adds the release's counterparts, each right after its system. `release` is a commit or a build directory."""
     twins: dict[str, Callable[..., System]] = {"trainfs": Trainfs, NETWORK: partial(Trainfs, options="nolocal_reads")}
-    if SERVERS in systems:
-        twins[SERVERS] = systems[SERVERS]
+    twins |= {name: systems[name] for name in (SERVERS, TIMED) if name in systems}
     if site:
         twins = {
             SITE: partial(SiteTrainfs, site=site),

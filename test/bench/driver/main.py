@@ -11,6 +11,7 @@
   bench --keys                        compare trainfs without keys, with keys and with encryption instead
   bench --server-cpu --release bcb6e09
                                       compare the servers' CPU time for small operations with that release instead
+  bench --cpu --release bcb6e09       compare the CPU time of reads, writes and the leader with that release instead
   bench --show FILE                   print saved results
   bench ... --docs DIR                also write a report, DIR/speed.md, and its chart, DIR/speed.svg
   bench ... --page docs/contributors/benchmarks.md
@@ -75,6 +76,12 @@ new file of 4 KiB, which includes its sync in the background. The defaults are -
 trainfs-servers
              3 MDSs and 3 OSTs in 3 racks, with three copies and -o nolocal_reads
 
+With --cpu, the rows are the CPU time of the leading MDS (`leader_*`), of the client and the OSSs for a large write
+(`replicated_write_*`), and of the client and a reader with 1 GiB of memory (`dataset_*`). No row drops the machine's page
+cache. The default is --results bench-cpu.json.
+
+trainfs-cpu  the trainfs of --site, without a delayed link
+
 Microbenchmarks: ninja -C build test/bench/micro && build/test/bench/micro
 
 Each run is saved to the results file when it ends. If the file exists, new runs are added, and the medians cover all.
@@ -93,6 +100,7 @@ import lineup
 import report
 import rows
 from commands import BenchError
+from cpu_system import TimedCluster
 from saved import ROUND_TRIP, Results, machine
 from site_systems import Site
 from systems import TimedServers
@@ -115,6 +123,8 @@ def chosen_systems(args: argparse.Namespace) -> dict[str, lineup.Factory]:
         return lineup.choose(lineup.at_site(site, args.variant), only, [lineup.SITE, *variants] if args.quick else [])
     if args.server_cpu:
         return lineup.choose({lineup.SERVERS: TimedServers}, only, [])
+    if args.cpu:
+        return lineup.choose({lineup.TIMED: TimedCluster}, only, [])
     if args.keys:
         return lineup.choose(lineup.with_and_without_keys(), only, [*lineup.FOR_KEYS])
     available = lineup.replicated() if args.replication else lineup.unreplicated(args.variant)
@@ -218,10 +228,11 @@ def parse_arguments() -> argparse.Namespace:
     add("--replication", action="store_true", help="compare systems that store three copies")
     add("--keys", action="store_true", help="measure the cost of authentication and encryption")
     add("--server-cpu", action="store_true", help="measure the servers' CPU time for creates, lookups and small files")
+    add("--cpu", action="store_true", help="measure the CPU time of dataset reads, replicated writes and the leader")
     modes = parser.parse_args()
     others = (modes.loopback, modes.replication, modes.keys, modes.floors)
     selections = (modes.only, modes.rows, modes.variant, modes.quick, modes.results, modes.page, modes.docs)
-    at_site = modes.site or not any((*others, modes.server_cpu, *selections))
+    at_site = modes.site or not any((*others, modes.server_cpu, modes.cpu, *selections))
     parser.set_defaults(site=at_site, results="bench-site.json" if at_site else "bench.json")
     if modes.replication:
         parser.set_defaults(turns=3, scale=0.5, results="bench-replication.json")
@@ -229,6 +240,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.set_defaults(results="bench-keys.json")
     if modes.server_cpu:
         parser.set_defaults(turns=7, dir="/dev/shm/trainfs-bench", results="bench-server-cpu.json")
+    if modes.cpu:
+        parser.set_defaults(results="bench-cpu.json")
     if modes.floors or modes.quick:
         parser.set_defaults(turns=1 if modes.quick else 3)
     args = parser.parse_args()
@@ -244,6 +257,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--keys cannot be combined with --replication, --variant, --floors, --page or --docs")
     if args.server_cpu and any((args.site, *others, args.variant, args.page, args.docs)):
         parser.error("--server-cpu cannot be combined with another mode, --variant, --page or --docs")
+    if args.cpu and any((args.site, *others, args.server_cpu, args.variant, args.page, args.docs)):
+        parser.error("--cpu cannot be combined with another mode, --variant, --page or --docs")
     if args.minutes is not None and not args.minutes > 0:
         parser.error("--minutes must be greater than 0")
     if args.turns < 1 or not 0 < args.scale <= 1000:

@@ -13,6 +13,8 @@ SPEED_FLOOR = 0.9  # A row misses it only if it is below in every turn.
 # The highest acceptable median, as a share of the release's cost.
 COST_LIMITS = {"cpu_per_gb_write": 0.7, "cpu_per_gb_cold_read": 0.7, "disk_bytes_per_tiny_file": 1 / 3}
 COST_LIMITS |= dict.fromkeys(rows.SERVER_CPU, 1.1)
+COST_LIMITS |= {rows.QUEUED_CREATE: 0.55, rows.SYNC_CREATE: 0.7, rows.RENAME: 0.25}
+COST_LIMITS |= {rows.WRITE_CPU: 0.6, rows.DATASET_READ: 0.6}
 
 
 def comparison(results: Results, release: str) -> str:

@@ -24,6 +24,7 @@ def terminal(results: Results) -> str:
         return paragraphs(*(table(results) for table in (*measured, release_report.tables, site_report.floors)))
     return paragraphs(
         tables.values(results),
+        tables.parts(results),
         tables.ratios(results),
         tables.epochs(results, results.systems()),
         *(tables.counts(results, system) for system in results.systems()),

@@ -62,9 +62,15 @@ CPU_COSTS = ("cpu_per_gb_write", "cpu_per_gb_cold_read")
 DISK_COST = "disk_bytes_per_tiny_file"
 COSTS = (*CPU_COSTS, DISK_COST)
 SERVER_CPU = ("server_cpu_per_create", "server_cpu_per_lookup", "server_cpu_per_small_write")
+# Measured by cpu_workloads.py.
+LEADER_CPU = ("leader_cpu_queued_create", "leader_cpu_sync_create", "leader_cpu_rename")
+QUEUED_CREATE, SYNC_CREATE, RENAME = LEADER_CPU
+WRITE_CPU, WRITE_SPEED = "replicated_write_cpu", "replicated_write_speed"
+DATASET_READ = "dataset_read_cpu"
+CPU = (*LEADER_CPU, WRITE_CPU, WRITE_SPEED, DATASET_READ)
 ON_LOOPBACK = (*BASIC, *TRAINING)
 AT_SITE = (*EVERYDAY, *COSTS, *TRAINING)
-ALL = (*BASIC, *AT_SITE, *SERVER_CPU)
+ALL = (*BASIC, *AT_SITE, *SERVER_CPU, *CPU)
 GROUPS = {"basic": BASIC, "training": TRAINING, "everyday": EVERYDAY, "costs": COSTS}
 # The rows that create or remove many files.
 DIRECTORY_OPERATIONS = ("small_create_write_100k", "create_empty_x4", "unlink_x4", "untar_small_files")

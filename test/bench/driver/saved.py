@@ -24,6 +24,7 @@ class Row(TypedDict, total=False):
     value: Required[float]
     unit: Required[str]
     epochs: list[float]  # the value of each epoch of a training row
+    parts: dict[str, float]  # the share of each process in a CPU time
     # The other keys exist only if the client's requests were counted.
     counts: list[dict[str, int]]  # the output of probe.py for each epoch
     item: str  # "file", "sample" or "call"

@@ -5,12 +5,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TextIO
 
-from commands import MINICLUSTER, program, run
+from commands import MINICLUSTER, run, tfs_of
 from link import Link
 from rows import AT_SITE, DISTANCE, EVERYDAY, TRAINING
 from systems import Local, Replicated, write_behind_options
 
 DROP_CACHES = "sync && echo 1 >/proc/sys/vm/drop_caches"
+SITE_SHAPE = ("--mds", "3", "--osts", "3", "--racks", "3", "--auth", "--manager", "--default-layout", "progressive")
 SETTLE_SECONDS = 1  # for a new client to connect to all servers
 
 
@@ -64,8 +65,7 @@ class SiteTrainfs(SitePeer):
         """`build` has the programs, if they are not those of this checkout."""
         super().__init__(name, directory, site)
         self.build = build
-        self.shape = ["--mds", "3", "--osts", "3", "--racks", "3", "--auth", "--manager"]
-        self.shape += ["--default-layout", "progressive", *(write_behind_options(build) if write_behind else [])]
+        self.shape = [*SITE_SHAPE, *(write_behind_options(build) if write_behind else [])]
         self.options = ",".join(filter(None, ["nolocal_reads", options]))
         if build:
             self.environment["TRAINFS_BUILD"] = build
@@ -76,8 +76,7 @@ class SiteTrainfs(SitePeer):
 
     def request_copies(self, log: TextIO) -> None:
         """Three copies are the default, once all OSTs have registered."""
-        tfs = f"{self.build}/tools/tfs/tfs" if self.build else program("tfs")
-        command = [*self.link.on_servers, tfs, "health", "--wait", "60", self.mount]
+        command = [*self.link.on_servers, tfs_of(self.build), "health", "--wait", "60", self.mount]
         run(command, log, TRAINFS_KEY=f"{self.state}/keys/admin.key")
 
 

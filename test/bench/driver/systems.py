@@ -12,7 +12,7 @@ import uuid
 from pathlib import Path
 from typing import TextIO
 
-from commands import BENCH, MINICLUSTER, BenchError, output, program, run
+from commands import BENCH, MINICLUSTER, BenchError, output, program, run, tfs_of
 from rows import ACCESS_PATTERNS, BASIC, DIRECTORY_OPERATIONS, ON_LOOPBACK, SEQUENTIAL, SERVER_CPU, SMALL_FILES
 
 MARK = "TRAINFS_BENCH"  # This environment variable identifies the processes whose CPU time counts.
@@ -122,8 +122,7 @@ class TimedServers(Trainfs):
 
     def up(self, log: TextIO) -> None:
         super().up(log)
-        build = self.environment.get("TRAINFS_BUILD")
-        tfs = f"{build}/tools/tfs/tfs" if build else program("tfs")
+        tfs = tfs_of(self.environment.get("TRAINFS_BUILD", ""))
         run([tfs, "setstripe", "--copies", "3", "-c", "1", self.mount], log)
         run([tfs, "health", "--wait", "60", self.mount], log)
         pids = [pid for kind in ("mds", "ost") for pid in output(MINICLUSTER, "pid", self.state, kind).split()]

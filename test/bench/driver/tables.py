@@ -64,6 +64,21 @@ def values(results: Results) -> str:
     return markdown(["", "unit", *systems], body)
 
 
+def parts(results: Results) -> str:
+    """Returns the median CPU time of each process, for the rows that add up several."""
+    systems = results.systems()
+
+    def cell(system: str, row: str, part: str) -> str:
+        return format_value(results.median(system, row, lambda run: run["parts"][part]))
+
+    body = [
+        [row, part, unit, *(cell(system, row, part) for system in systems)]
+        for row, unit in results.units().items()
+        for part in {part: None for each in systems for run in results.runs(each, row) for part in run.get("parts", ())}
+    ]
+    return markdown(["", "of", "unit", *systems], body)
+
+
 def ratios(results: Results) -> str:
     """Compares each trainfs with the best peer, and the first trainfs with the baselines."""
     ours = list(filter(is_ours, results.systems()))

@@ -15,6 +15,8 @@ from typing import Any, TextIO
 
 import rows
 from commands import BENCH, ROOT, BenchError, run
+from cpu_system import TimedCluster
+from cpu_workloads import CpuRun
 from saved import Row
 from systems import System
 
@@ -66,6 +68,8 @@ class Run:
             self.system.up(self.plan.log)
             results = self.fsbench() | self.access_patterns() | self.shared_file()
             results |= self.everyday() | self.cpu_costs() | self.disk_cost() | self.server_cpu() | self.training()
+            if isinstance(self.system, TimedCluster):
+                results |= CpuRun(self.system, self.wanted, self.plan.scale, self.plan.log).measure()
         finally:
             self.system.down(self.plan.log)
         return {row: results[row] for row in self.wanted if row in results}
