@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from commands import PATH, ROOT, BenchError, program
-from site_systems import DistantTrainfs, Site, SiteLocal, SitePeer, SiteTrainfs
+from site_systems import DistantTrainfs, Site, SiteJuicefs, SiteLocal, SitePeer, SiteTrainfs
 from systems import (
     AsyncTrainfs,
     AuthenticatedTrainfs,
@@ -39,9 +39,11 @@ BASELINES = ("local", "bare")  # They show what the machine and FUSE allow, and 
 PEERS = {  # with the programs that each one needs
     "glusterfs": ("glusterd", "gluster", "mount.glusterfs"),
     "moosefs": ("mfsmaster", "mfschunkserver", "mfsmount"),
-    "cephfs": ("ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-fuse"),
+    "cephfs": ("ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-fuse", "ceph"),
     "juicefs": ("juicefs", "redis-server", "minio"),
 }
+SITE_PEERS = ("glusterfs", "moosefs", "cephfs")
+ONE_COPY_PEER = "juicefs-1-copy"  # With --site it is shown, but is never the best peer.
 FOR_FLOORS = (*OVER_NETWORK, "glusterfs", "moosefs", "juicefs")
 ASYNC_OPTIONS = "async_dirops,writeback"
 
@@ -53,7 +55,7 @@ def is_ours(system: str) -> bool:
 
 
 def is_peer(system: str) -> bool:
-    return not is_ours(system) and system not in BASELINES
+    return not is_ours(system) and system not in (*BASELINES, ONE_COPY_PEER)
 
 
 def is_release(system: str) -> bool:
@@ -91,7 +93,8 @@ def at_site(site: Site, variants: list[str]) -> dict[str, Factory]:
         SYNCHRONOUS: partial(SiteTrainfs, site=site, write_behind=False),
         DISTANT: partial(DistantTrainfs, site=dataclasses.replace(site, rtt_ms=DISTANT_RTT_MS)),
         **{name: partial(SiteTrainfs, site=site, options=each) for name, each in variant_options(variants).items()},
-        **{peer: partial(SitePeer, site=site) for peer in ("glusterfs", "moosefs") if is_installed(peer)},
+        **{peer: partial(SitePeer, site=site) for peer in SITE_PEERS if is_installed(peer)},
+        **({ONE_COPY_PEER: partial(SiteJuicefs, site=site)} if is_installed("juicefs") else {}),
         "local": partial(SiteLocal, site=site),
     }
 
@@ -162,8 +165,8 @@ def with_and_without_keys() -> dict[str, Factory]:
 def choose(available: dict[str, Factory], only: list[str], preset: list[str]) -> dict[str, Factory]:
     """Returns the systems of `only`, or else those of `preset` that are installed, or else all."""
     for name in only:
-        if name in PEERS and not is_installed(name):
-            raise BenchError(f"{name} is not installed")
+        if (peer := name.partition("-")[0]) in PEERS and not is_installed(peer):
+            raise BenchError(f"{peer} is not installed")
         if name not in available:
             raise BenchError(f"unknown system {name}; choose from: {', '.join(available)}")
     wanted = only or preset or list(available)

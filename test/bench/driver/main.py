@@ -22,15 +22,17 @@ the median of the runs. The output ends with the floor of each row and whether i
 docs/contributors/benchmarks.md defines the rows and the output.
 Run it as root on an idle machine. One run of one system takes a few minutes.
 
-With --site, each system stores three copies, and its client is in a network namespace of its own, --rtt-ms away from
+With --site, the systems store three copies, and each client is in a network namespace of its own, --rtt-ms away from
 the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs` and
 `training`. The default is --results bench-site.json.
 
 trainfs      3 MDSs, 3 OSTs in 3 racks, keys, write-behind and queued renames, with -o nolocal_reads
 trainfs-sync the same without write-behind and queued renames
 trainfs-2ms  trainfs at a round-trip time of 2 ms; only write_8k_fsync and read_1m_cold are measured
-glusterfs, moosefs
-             3 bricks with `replica 3`; 3 chunkservers with goal 3
+glusterfs, moosefs, cephfs
+             3 bricks with `replica 3`; 3 chunkservers with goal 3; 3 OSDs with pools of size 3, and ceph-fuse
+juicefs-1-copy
+             JuiceFS on one Redis and one MinIO; it keeps one copy, so it never counts as the best peer
 local        the underlying file system, with one copy
 
 On loopback, the rows are `basic` and `training`.

@@ -4,7 +4,7 @@ import statistics
 
 import rows
 from floors import TRAINING_MEAN_FLOOR, verdict
-from lineup import DISTANT, DISTANT_RTT_MS, SITE, is_ours, is_release
+from lineup import DISTANT, DISTANT_RTT_MS, ONE_COPY_PEER, SITE, is_ours, is_release
 from saved import Results
 from tables import BEST, comparison, epochs, format_ratio, markdown, paragraphs, peers, ratio
 
@@ -40,7 +40,7 @@ def ours(results: Results) -> list[str]:
 
 
 def shown(results: Results) -> list[str]:
-    return [*ours(results), *peers(results), "local"]
+    return [*ours(results), *peers(results), ONE_COPY_PEER, "local"]
 
 
 def mean(results: Results, of_rows: tuple[str, ...], system: str) -> float | None:

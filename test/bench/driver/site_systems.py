@@ -27,8 +27,8 @@ class SitePeer(Replicated):
     rows: tuple[str, ...] = AT_SITE
     listens_on_loopback = False
 
-    def __init__(self, name: str, directory: Path, site: Site) -> None:
-        super().__init__(name, directory)
+    def __init__(self, name: str, directory: Path, site: Site, copies: int = 3) -> None:
+        super().__init__(name, directory, copies)
         self.site, self.link = site, Link(site.rtt_ms)
         self.environment["IN_PEER_NET"] = "1"  # The script of a peer then stays in its caller's namespace.
 
@@ -54,6 +54,14 @@ class SitePeer(Replicated):
         steps = [DROP_CACHES] if self.site.drops_caches else []
         steps += [str(super().remount_command()), f"sleep {SETTLE_SECONDS}", f"mountpoint -q {shlex.quote(self.mount)}"]
         return " && ".join(steps)
+
+
+class SiteJuicefs(SitePeer):
+    """Its Redis and its MinIO keep one copy. Like the other clients, it has no cache on the node's disk."""
+
+    def __init__(self, name: str, directory: Path, site: Site) -> None:
+        super().__init__(name, directory, site, copies=1)
+        self.environment["PEER_CACHE_MIB"] = "0"
 
 
 class SiteTrainfs(SitePeer):

@@ -28,15 +28,17 @@ expect "" ls "$WORK/bench"
 ! grep "$WORK" /proc/self/mountinfo || fail "something is still mounted"
 
 # Known values: twice the peer's speed, as fast as the local file system in one row, and half the release's CPU time.
+# The system with one copy is faster than the peer, and must not count.
 python3 - <<'END'
 import json
 with open("results") as file:
     results = json.load(file)
 turns = {turn["system"]: turn["rows"] for turn in results["turns"]}
 assert len(turns["trainfs"]) == 22, turns["trainfs"]
-turns["moosefs"] = {name: dict(row) for name, row in turns["trainfs"].items()}
-results["turns"].append({"system": "moosefs", "rows": turns["moosefs"]})
-for system, value in {"trainfs": 2, "moosefs": 1, "local": 8, "trainfs@build": 4}.items():
+for peer in "moosefs", "juicefs-1-copy":
+    turns[peer] = {name: dict(row) for name, row in turns["trainfs"].items()}
+    results["turns"].append({"system": peer, "rows": turns[peer]})
+for system, value in {"trainfs": 2, "moosefs": 1, "juicefs-1-copy": 5, "local": 8, "trainfs@build": 4}.items():
     for row in turns[system].values():
         row["value"] = value
 turns["local"]["read_1m_cold"]["value"] = 2
@@ -50,6 +52,7 @@ has '^\| epoch_cold_x4 +\| +2.3 \| +2.00 \| +0.25 \| +missed \|$'
 has '^\| read_1m_cold +\| +2.3 \| +2.00 \| +1.00 \| +met \|$'
 has '^\| du_cold +\| +1 (\| +0.50 ){3}\| +0.9 \| +missed \|$'
 has '^\| cpu_per_gb_write +\| +1 (\| +0.50 ){3}\| +0.7 \| +met \|$'
+has '^\| row .* moosefs \| juicefs-1-copy \| +local \|' page.md
 has '^The geometric mean of the ratios is 2.00 for .trainfs.\.$' page.md
 other_text() { sed '/<!-- begin bench:site-/,/<!-- end bench:site-/d' "$1"; }
 cmp <(other_text "$ROOT/docs/contributors/benchmarks.md") <(other_text page.md) || fail "--page changed other text"
