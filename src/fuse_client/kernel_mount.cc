@@ -39,7 +39,7 @@ namespace {
 
 constexpr int kUringLooks = 50;
 constexpr std::chrono::milliseconds kUringLookEvery{10};
-constexpr uint32_t kThreadsMin = 4, kThreadsOfSmallNodes = 16, kThreadsMax = 64;
+constexpr uint32_t kThreadsMin = 4, kThreadsOfSmallNodes = 16, kThreadsMax = 256;
 // Requests of one processor over io_uring, each with 1 MiB of address space. Deep where processors
 // are few, so that callers who wait for a server leave room for others there, too.
 constexpr uint32_t kDepthMin = 256, kDepthMax = 1024, kDepthOfAll = 8192;

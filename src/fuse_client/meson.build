@@ -1,7 +1,7 @@
 # The parts of a mount that do not need libfuse, so that unit tests can link them.
 fuse_support_lib = static_library('fuse_support',
   'block_pool.cc', 'metrics.cc',
-  'kernel/second_tries.cc', 'kernel/streaming.cc', 'kernel/told_directories.cc',
+  'kernel/second_tries.cc', 'kernel/stream_rule.cc', 'kernel/streaming.cc', 'kernel/told_directories.cc',
   'kernel/directory_offers.cc', 'kernel/wanted_mdts.cc',
   'mount/mount_control.cc', 'mount/mount_options.cc', 'mount/mount_table.cc', 'mount/remount.cc',
   'kernel/name_leases.cc', 'kernel/thread_progress.cc', 'kernel/page_invalidator.cc', 'kernel/page_use.cc',

@@ -40,6 +40,8 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
   counter("trainfs_client_found_ahead_bytes_total",
           "Prefetched bytes that the kernel later requested (read-ahead hits).",
           statistics.bytesFoundAhead);
+  counter("trainfs_client_streamed_bytes_total",
+          "Bytes of large files that were read past the page cache.", statistics.bytesStreamed);
   counter("trainfs_client_fetched_bytes_total", "Bytes that the client has read from OSSs.",
           statistics.osts[static_cast<size_t>(BulkOp::kRead)].bytes);
   counter("trainfs_client_node_local_read_bytes_total",

@@ -27,6 +27,7 @@ std::vector<std::string> fuzz::seeds() {
           "cache_dir=/nvme/cache/,cache_size=1.5T",
           "ro,soft,soft_timeout=60,connect_timeout=10,threads=4,data_workers=2,lanes=1,uring=auto",
           "io_uring_q_depth=128,io_backend=epoll,stream=all,stream_min=64M,readahead_kb=4096,"
+          "stream_after=1G,"
           "memory_cache=25%,log_file=/"
           "x,log_level=debug,_netdev,nofail",
           "36 35 0:41 / /mnt/a\\040b rw,noatime shared:1 - fuse.trainfs mds1:/trainfs rw,user_id=0",

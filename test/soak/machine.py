@@ -27,9 +27,8 @@ libc = ctypes.CDLL(None, use_errno=True)
 def use_build(build):
     """Sets the environment. Programs that `build` lacks come from the checkout's own build."""
     os.environ["TRAINFS_BUILD"] = str(build)
-    folders = [
-        f"{top}/{folder}" for top in _builds() for folder in ("tools/tfs", "tools", "src/mds", "src/bucket_agent")
-    ]
+    programs = "tools/tfs", "tools", "src/mds", "src/fuse_client", "src/bucket_agent"
+    folders = [f"{top}/{folder}" for top in _builds() for folder in programs]
     os.environ["PATH"] = os.pathsep.join([*folders, RESTIC_CACHE, os.environ["PATH"], "/usr/sbin"])
     for name, options in SANITIZER_OPTIONS.items():
         os.environ[name] = f"{options}:{os.environ.get(name, '')}"

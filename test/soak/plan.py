@@ -10,6 +10,7 @@ from . import (  # noqa: F401 (kinds)
     private_actions,
     slots,
     store_faults,
+    streaming_actions,
     worker_actions,
 )
 from .actions import Action, Bench, MigrateToPool

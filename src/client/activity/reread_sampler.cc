@@ -16,35 +16,39 @@ uint64_t hashOfPosition(InodeId file, uint64_t offset) {
 }  // namespace
 
 void RereadSampler::read(InodeId file, FileRange range, Clock::time_point now) {
-  const uint64_t mask = mask_.load(std::memory_order_relaxed);
+  constexpr int kMaskBits = 56;
   const uint64_t first = (range.offsetBytes + kSpacingBytes - 1) / kSpacingBytes * kSpacingBytes;
   for (uint64_t at = first; at < range.endBytes(); at += kSpacingBytes) {
     // A position stands for the bytes up to the next one. Only a small file ends before that.
     const uint64_t bytes = at == 0 ? std::min(range.lengthBytes, kSpacingBytes) : kSpacingBytes;
-    if (const uint64_t hash = hashOfPosition(file, at); (hash & mask) == 0) note(hash, bytes, now);
+    const uint64_t hash = hashOfPosition(file, at);
+    Shard& shard = shards_.at(hash >> kMaskBits);
+    if ((hash & shard.mask.load(std::memory_order_relaxed)) == 0) note(shard, hash, bytes, now);
   }
 }
 
-void RereadSampler::note(uint64_t hash, uint32_t bytes, Clock::time_point now) {
-  const std::lock_guard lock(mutex_);
-  if ((hash & mask_) != 0) return;
-  const auto [sample, isNew] = samples_.try_emplace(hash);
+void RereadSampler::note(Shard& shard, uint64_t hash, uint32_t bytes, Clock::time_point now) {
+  const MutexLock lock(shard.mutex);
+  if ((hash & shard.mask) != 0) return;
+  const auto [sample, isNew] = shard.samples.try_emplace(hash);
   sample->second = {now, bytes, !isNew};
-  if (!isNew) rereadBytes_ += bytes * (mask_ + 1);
-  while (samples_.size() > kSamplesMax) {
-    const uint64_t mask = mask_ = (mask_ * 2) + 1;
-    std::erase_if(samples_, [mask](const auto& each) { return (each.first & mask) != 0; });
+  if (!isNew) rereadBytes_ += bytes * (shard.mask + 1);
+  while (shard.samples.size() > kShardSamplesMax) {
+    const uint64_t mask = shard.mask = (shard.mask * 2) + 1;
+    std::erase_if(shard.samples, [mask](const auto& each) { return (each.first & mask) != 0; });
   }
 }
 
 uint64_t RereadSampler::workingSetBytes(Clock::time_point since, Clock::time_point now) {
-  const std::lock_guard lock(mutex_);
-  std::erase_if(samples_, [now](const auto& each) { return now - each.second.readAt > kLifetime; });
   uint64_t bytes = 0;
-  for (const auto& [hash, sample] : samples_)
-    if (sample.isRepeated && sample.readAt >= since) bytes += sample.bytes;
-  bytes *= mask_ + 1;
-  if (samples_.size() < kSamplesMax / 16) mask_ = mask_ / 2;
+  shards_.forEach([&](Shard& shard) {
+    const MutexLock lock(shard.mutex);
+    std::erase_if(shard.samples,
+                  [now](const auto& each) { return now - each.second.readAt > kLifetime; });
+    for (const auto& [hash, sample] : shard.samples)
+      if (sample.isRepeated && sample.readAt >= since) bytes += sample.bytes * (shard.mask + 1);
+    if (shard.samples.size() < kShardSamplesMax / 16) shard.mask = shard.mask / 2;
+  });
   return bytes;
 }
 

@@ -6,9 +6,10 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <mutex>
 #include <unordered_map>
 
+#include "client/base/striped_mutex.h"
+#include "trainfs/base/mutex.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
@@ -32,12 +33,18 @@ class RereadSampler {
     uint32_t bytes = 0;
     bool isRepeated = false;
   };
-  void note(uint64_t hash, uint32_t bytes, Clock::time_point now);
+  // The high bits of a position's hash choose its shard. Each shard thins its sample by itself.
+  struct Shard {
+    std::atomic<uint64_t> mask = 0;  // a position is sampled if these bits of its hash are 0
+    Mutex mutex;
+    std::unordered_map<uint64_t, Sample> samples GUARDED_BY(mutex);
+  };
+  static constexpr size_t kShardSamplesMax = kSamplesMax / Stripes<Shard>::kCount;
 
-  std::atomic<uint64_t> mask_ = 0;  // a position is sampled if these bits of its hash are 0
+  void note(Shard& shard, uint64_t hash, uint32_t bytes, Clock::time_point now);
+
   std::atomic<uint64_t> rereadBytes_ = 0;
-  std::mutex mutex_;
-  std::unordered_map<uint64_t, Sample> samples_;
+  Stripes<Shard> shards_;
 };
 
 }  // namespace trainfs::client

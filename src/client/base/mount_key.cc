@@ -1,5 +1,6 @@
 #include "client/base/mount_key.h"
 
+#include <mutex>
 #include <tuple>
 #include <utility>
 
@@ -22,7 +23,7 @@ bool MountKey::set(auth::PeerKey key) {
 }
 
 auth::PeerKey MountKey::get() const {
-  const std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   return key_;
 }
 

@@ -3,9 +3,9 @@
 #pragma once
 
 #include <atomic>
-#include <mutex>
 
 #include "auth/key_info.h"
+#include "client/base/striped_mutex.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
@@ -24,7 +24,7 @@ class MountKey {
   InodeId root() const { return root_; }
 
  private:
-  mutable std::mutex mutex_;
+  mutable StripedMutex mutex_;
   auth::PeerKey key_;
   std::atomic<bool> needsGrants_{false}, hasPermissionsChecked_{false}, needsGroups_{false};
   std::atomic<InodeId> root_{kRootInode};

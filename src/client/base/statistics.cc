@@ -31,6 +31,7 @@ std::string Statistics::text() const {
   appendCounter(text, "bytes.read_locally", bytesReadLocally);
   appendCounter(text, "bytes.read_ahead", bytesReadAhead);
   appendCounter(text, "bytes.found_ahead", bytesFoundAhead);
+  appendCounter(text, "bytes.streamed", bytesStreamed);
   appendCounter(text, "bytes.fetched", osts[static_cast<size_t>(BulkOp::kRead)].bytes);
   appendCounter(text, "bytes.node_local", bytesNodeLocal);
   appendCounter(text, "bytes.rack_local", bytesRackLocal);

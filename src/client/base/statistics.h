@@ -105,6 +105,7 @@ struct Statistics {
   std::atomic<uint64_t> bytesReadLocally{0};   // of OSTs on this machine, without their OSS
   std::atomic<uint64_t> bytesReadAhead{0};     // before the kernel has asked for them
   std::atomic<uint64_t> bytesFoundAhead{0};    // of those, that it did ask for
+  std::atomic<uint64_t> bytesStreamed{0};      // that streamed handles have requested
   std::atomic<uint64_t> dataFrames{0};         // requests to OSTs
   std::atomic<uint64_t> dataRerouted{0};       // times that one of them was sent again
   std::atomic<uint64_t> dataConnections{0};    // sockets to OSSs, at present

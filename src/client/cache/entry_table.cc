@@ -43,13 +43,16 @@ void EntryTable::setLimit(size_t limit) {
   limit_ = std::max(limit, kLimitMin);
 }
 
-// Only the first use of a directory in each tick changes the table.
+// Only the first use of a directory in each tick changes its place, and that can wait.
 std::optional<EntryTable::Found> EntryTable::find(EntryName entry) {
   {
     const auto lock = mutex_.share();
     const auto* directory = directoryOf(entry.directory);
     if (directory == nullptr) return std::nullopt;
-    if (directory->usedAt == ticks_ && !directory->released) return findIn(*directory, entry);
+    const bool isFirstUse = directory->usedAt != ticks_;
+    if (isFirstUse) directory->usedAt = ticks_;
+    if (!directory->released && (!isFirstUse || used_.push(entry.directory) < kUsedPerStripeMax))
+      return findIn(*directory, entry);
   }
   std::lock_guard lock(mutex_);
   if (!index_.contains(entry.directory)) return std::nullopt;
@@ -217,6 +220,7 @@ void EntryTable::tick() {
   Directories gone;  // freed without the lock
   {
     std::lock_guard lock(mutex_);
+    reorderUsed();
     ++ticks_;
     std::erase_if(released_, [&](InodeId id) {
       const auto* directory = directoryOf(id);
@@ -272,9 +276,12 @@ EntryTable::Directory* EntryTable::directoryOf(InodeId id) {
 
 // Makes the directory the most recently used one, and adds it if necessary.
 EntryTable::Directory& EntryTable::use(InodeId id) {
+  reorderUsed();
   auto [indexed, added] = index_.try_emplace(id);
   if (added) {
-    directories_.push_front({.id = id, .quietSince = Clock::now()});
+    Directory& directory = directories_.emplace_front();
+    directory.id = id;
+    directory.quietSince = Clock::now();
     indexed->second = directories_.begin();
     ++size_;
   }
@@ -282,6 +289,12 @@ EntryTable::Directory& EntryTable::use(InodeId id) {
   indexed->second->usedAt = ticks_;
   indexed->second->released = false;
   return *indexed->second;
+}
+
+void EntryTable::reorderUsed() {
+  for (const InodeId id : used_.takeAll())
+    if (const auto indexed = index_.find(id); indexed != index_.end())
+      directories_.splice(directories_.begin(), directories_, indexed->second);
 }
 
 void EntryTable::insert(EntryName entry, Target target, Dropped& dropped) {

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "client/base/striped_mutex.h"
+#include "client/base/striped_queue.h"
 #include "client/cache/entry_names.h"
 #include "client/cache/inode.h"
 #include "trainfs/types.h"
@@ -97,6 +98,7 @@ class EntryTable {
  private:
   static constexpr size_t kStampSlots = 4096;  // names share slots, which only refuses more replies
   static constexpr size_t kVictimsMax = 16;    // directories that an eviction chooses from
+  static constexpr size_t kUsedPerStripeMax = 256;
 
   struct NameHash {
     using is_transparent = void;
@@ -118,7 +120,8 @@ class EntryTable {
   struct Directory {
     InodeId id;
     Clock::time_point quietSince;
-    uint32_t usedAt = 0;    // by ticks_
+    // By ticks_. Lookups change it under the shared lock.
+    mutable std::atomic<uint32_t> usedAt{0};
     bool complete = false;  // every name that a listing has is in `entries` or in changes_
     bool released = false;  // and not used since
     size_t negative = 0;
@@ -143,6 +146,7 @@ class EntryTable {
   bool isIdle(const Directory& directory) const { return ticks_ - directory.usedAt >= kIdleTicks; }
   Directory* directoryOf(InodeId id);
   Directory& use(InodeId id);
+  void reorderUsed();
   void insert(EntryName entry, Target target, Dropped& dropped);
   void erase(Directory& directory, Entries::iterator entry, Dropped& dropped);
   void unsettle(Directory& directory, std::string_view name, Dropped& dropped);
@@ -152,7 +156,8 @@ class EntryTable {
 
   const std::function<void(InodeId)> onDropped_;
   mutable StripedMutex mutex_;
-  Directories directories_;  // the most recently used one first, to within a tick
+  Directories directories_;     // the most recently used one first, to within a tick
+  StripedQueue<InodeId> used_;  // directories that have yet to move to the front
   std::unordered_map<InodeId, Directories::iterator> index_;
   std::unordered_set<InodeId> released_;  // may also name directories that were used since
   size_t size_ = 0;

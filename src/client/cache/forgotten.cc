@@ -11,11 +11,13 @@ void Forgotten::keep(InodeId inode, Past past) {
   std::lock_guard lock(mutex_);
   if (auto before = byInode_.find(inode); before != byInode_.end()) remove(before->second);
   objects_ += weight(past);
+  ++countOf(inode);
   byInode_[inode] = pasts_.emplace(pasts_.end(), inode, std::move(past));
   while (objects_ > kObjectsMax) dropOldest();
 }
 
 Forgotten::Past Forgotten::take(InodeId inode) {
+  if (countOf(inode) == 0) return {};
   std::lock_guard lock(mutex_);
   auto found = byInode_.find(inode);
   return found == byInode_.end() ? Past{} : remove(found->second);
@@ -30,6 +32,7 @@ uint64_t Forgotten::dropped(ChainId chain) const {
 Forgotten::Past Forgotten::remove(Pasts::iterator at) {
   Past past = std::move(at->second);
   objects_ -= weight(past);
+  --countOf(at->first);
   byInode_.erase(at->first);
   pasts_.erase(at);
   return past;

@@ -8,6 +8,8 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
+#include <atomic>
 #include <cstdint>
 #include <list>
 #include <map>
@@ -51,7 +53,10 @@ class Forgotten {
   static size_t weight(const Past& past) { return std::max<size_t>(1, past.unsynced.size()); }
   Past remove(Pasts::iterator at);
   void dropOldest();
+  std::atomic<uint32_t>& countOf(InodeId inode) { return counts_.at(inode.value % counts_.size()); }
 
+  // Of the inodes in `byInode_`, by a hash. Most new inodes thus need no lock.
+  std::array<std::atomic<uint32_t>, 4093> counts_{};
   mutable std::mutex mutex_;
   Pasts pasts_;  // oldest first
   std::unordered_map<InodeId, Pasts::iterator> byInode_;

@@ -76,7 +76,11 @@ struct RetainedData;
 // How the file is being read. Prefetching and streaming go by this; correctness does not.
 struct ReadHints {
   std::shared_ptr<RetainedData> retained;  // in the memory cache; under ReadAhead's shard mutex
-  std::atomic<uint64_t> streamedBytes{0};
+  // Of a large file: what was read past the page cache and into it, and when, by LargeReads.
+  std::atomic<uint64_t> streamedBytes{0}, filledBytes{0}, readAt{0};
+  std::atomic<uint64_t> readMarks{0};  // see marksIn()
+  std::atomic<bool> wasReread{false}, hasSeveralReaders{false};
+  std::atomic<bool> isReadOnce{false};  // so far; the memory cache keeps its data only briefly
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
   // Of a directory: no other client had a delegation of it when it was last listed.
   std::atomic<bool> isSoleClient{false};

@@ -112,7 +112,6 @@ std::optional<StreamingBasis> ReadView::streamingBasis() const {
   const MutexLock lock(inode_.mutex);
   if (inode_.wantsPages || !inode_.layout) return std::nullopt;
   return StreamingBasis{.sizeBytes = inode_.present().sizeBytes,
-                        .streamedBytes = inode_.hints.streamedBytes,
                         .handles = inode_.open.handles(),
                         .layout = inode_.layout,
                         .parent = inode_.parent};

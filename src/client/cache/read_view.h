@@ -29,7 +29,7 @@ struct WhollyRead {
 
 // What decides whether a new handle bypasses the kernel's page cache.
 struct StreamingBasis {
-  uint64_t sizeBytes = 0, streamedBytes = 0;
+  uint64_t sizeBytes = 0;
   uint32_t handles = 0;
   std::shared_ptr<const Layout> layout;
   InodeId parent;

@@ -43,10 +43,10 @@ void AccessTimes::read(const InodePtr& inode, int openFlags) {
         if (!isKept(attributes.mode, attributes.flags, openFlags)) return std::nullopt;
         auto now = realtime();
         if (!isDue(attributes, now)) return std::nullopt;
-        std::lock_guard all(mutex_);
-        if (!untold && untold_.size() + due_.size() >= kUntoldMax) return std::nullopt;
-        if (!untold) untold_.push_back(inode);
-        isBatchFull = untold_.size() >= kAccessedMax;
+        if (untold) return now;
+        if (untoldCount_ + dueCount_ >= kUntoldMax) return std::nullopt;
+        isBatchFull = ++untoldCount_ >= kAccessedMax;
+        untold_.push(inode);
         return now;
       });
   if (isBatchFull) tell();
@@ -55,8 +55,10 @@ void AccessTimes::read(const InodePtr& inode, int openFlags) {
 void AccessTimes::tell() {
   {
     std::lock_guard lock(mutex_);
-    std::ranges::move(untold_, std::back_inserter(due_));
-    untold_.clear();
+    auto untold = untold_.takeAll();
+    std::ranges::move(untold, std::back_inserter(due_));
+    dueCount_ = due_.size();
+    untoldCount_ -= untold.size();
     if (telling_ || due_.empty()) return;
     telling_ = true;
   }
@@ -80,6 +82,7 @@ void AccessTimes::tellMore() {
     auto first = due_.end() - std::min<ptrdiff_t>(due_.end() - ofOne, kAccessedMax);
     std::move(first, due_.end(), std::back_inserter(some));
     due_.erase(first, due_.end());
+    dueCount_ = due_.size();
     telling_ = !some.empty();
   }
   if (some.empty()) return;

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <vector>
 
+#include "client/base/striped_queue.h"
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
 
@@ -35,10 +36,12 @@ class AccessTimes {
 
   MdsClient& mds_;
   std::atomic<bool> files_{true}, directories_{true};
-  std::mutex mutex_;  // after an inode's
-  // Read since the last tell(), and before. At most kUntoldMax in all; what is beyond is noted when
+  // Read since the last tell(), and before. About kUntoldMax in all; what is beyond is noted when
   // it is read again.
-  std::vector<InodePtr> untold_, due_;
+  StripedQueue<InodePtr> untold_;
+  std::atomic<size_t> untoldCount_{0}, dueCount_{0};
+  std::mutex mutex_;  // guards what follows
+  std::vector<InodePtr> due_;
   bool telling_ = false;
 };
 

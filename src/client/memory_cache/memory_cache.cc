@@ -25,7 +25,7 @@ void MemoryCache::updateLimit() {
   if (usedBytes() <= bytes) return;
   shards_.forEach([](Shard& shard) {
     const MutexLock shardLock(shard.mutex);
-    closeSegment(shard);
+    for (Open& open : shard.open) closeSegment(open);
   });
   shrink();
 }
@@ -37,37 +37,38 @@ MemoryCache::Shard& MemoryCache::nextShard() {
 
 // ---- filling ----
 
-std::optional<MemoryCache::Block> MemoryCache::reserve(File& file, FileRange range) {
-  if (auto block = reserveInOpenSegment(file, range)) return block;
-  const MutexLock lock(mutex_);
+std::optional<MemoryCache::Block> MemoryCache::reserve(File& file, FileRange range, Stay stay) {
+  if (auto block = reserveInOpenSegment(file, range, stay)) return block;
+  const MutexLock opening(file.shard_.opening);
   do {  // another thread may have opened a segment meanwhile, or may fill the new one
-    if (auto block = reserveInOpenSegment(file, range)) return block;
-  } while (openSegment(file));
+    if (auto block = reserveInOpenSegment(file, range, stay)) return block;
+  } while (openSegment(file, stay));
   const MutexLock shardLock(file.shard_.mutex);
   countMiss(file, range.lengthBytes);
   return std::nullopt;
 }
 
-std::optional<MemoryCache::Block> MemoryCache::reserveInOpenSegment(File& file, FileRange range) {
+std::optional<MemoryCache::Block> MemoryCache::reserveInOpenSegment(File& file, FileRange range,
+                                                                    Stay stay) {
   Shard& shard = file.shard_;
   const MutexLock lock(shard.mutex);
   if (file.passLeftBytes_ == 0) {
     file.passLeftBytes_ = file.sizeBytes_;
     file.passesBeganAt_ = {clock_.load(), file.passesBeganAt_[0], file.passesBeganAt_[1]};
   }
-  if (shard.open == nullptr) return std::nullopt;
-  const uint64_t left = Segment::kBytes - shard.openUsedBytes;
+  Open& open = shard.open.at(static_cast<size_t>(stay));
+  if (open.slot == nullptr) return std::nullopt;
+  const uint64_t left = Segment::kBytes - open.usedBytes;
   if (range.lengthBytes > left) {
     // A range is split only after whole checksum blocks, which an OSS sends without reading them.
     range.lengthBytes = left / kBlockBytes * kBlockBytes;
     if (range.lengthBytes == 0) return std::nullopt;
   }
   countMiss(file, range.lengthBytes);
-  std::byte* memory = shard.open->segment->memory() + shard.openUsedBytes;
+  std::byte* memory = open.slot->segment->memory() + open.usedBytes;
   const size_t pages = (range.lengthBytes + Segment::kPageBytes - 1) / Segment::kPageBytes;
-  shard.openUsedBytes =
-      std::min(shard.openUsedBytes + pages * Segment::kPageBytes, Segment::kBytes);
-  return pinned(shard, *shard.open, range, memory);
+  open.usedBytes = std::min(open.usedBytes + pages * Segment::kPageBytes, Segment::kBytes);
+  return pinned(shard, *open.slot, range, memory);
 }
 
 void MemoryCache::countMiss(File& file, uint64_t bytes) {
@@ -89,44 +90,60 @@ MemoryCache::Block MemoryCache::pinned(Shard& shard, Slot& slot, FileRange range
                                        std::byte* memory) {
   slot.segment->pin();
   slot.usedAt = clock_.load();
-  if (std::find(shard.dirty.rbegin(), shard.dirty.rend(), &slot) == shard.dirty.rend())
+  if (slot.stay == Stay::kLasting &&
+      std::find(shard.dirty.rbegin(), shard.dirty.rend(), &slot) == shard.dirty.rend())
     shard.dirty.push_back(&slot);
   return {range, {memory, [segment = slot.segment](std::byte*) { segment->unpin(); }}, &slot};
 }
 
-bool MemoryCache::openSegment(const File& file) {
+// Taking lazy pages back is slow, so it happens without the cache's mutex.
+bool MemoryCache::openSegment(const File& file, Stay stay) {
   Shard& shard = file.shard_;
   MutexLock shardLock(shard.mutex);
-  closeSegment(shard);
+  Open& open = shard.open.at(static_cast<size_t>(stay));
+  closeSegment(open);
   const uint64_t passesBeganAt = file.passesBeganAt_.back();
   shardLock.unlock();
-  while (usedBytes() + Segment::kBytes > limitBytes_)
-    if (!evict(passesBeganAt)) return false;
-  Slot* slot = firstUnpinned(free_);
-  if (slot == nullptr) {
-    if (empty_.empty() && !addSlots()) return false;
-    slot = empty_.begin()->second;
-  }
-  slot->segment->pin();
+
+  MutexLock lock(mutex_);
+  Slot* slot = takeSlot(stay, passesBeganAt);
+  if (slot == nullptr) return false;
+  slot->shard = &shard;
+  slot->stay = stay;
+  lock.unlock();
   if (!slot->segment->beginFilling()) {
+    lock.lock();
+    retire(*slot);
     slot->segment->unpin();
     return false;
   }
-  slot->shard = &shard;
-  moveTo(recent_, *slot, clock_);
+  shardLock.lock();
+  open = {slot, BufferPool::kShiftBytes};
+  return true;
+}
+
+// The slot is pinned, and in the list for its stay.
+MemoryCache::Slot* MemoryCache::takeSlot(Stay stay, uint64_t passesBeganAt) {
+  if (stay == Stay::kBrief) retireOldBrief();
+  while (usedBytes() + Segment::kBytes > limitBytes_)
+    if (!evict(passesBeganAt)) return nullptr;
+  Slot* slot = firstUnpinned(free_);
+  if (slot == nullptr) {
+    if (empty_.empty() && !addSlots()) return nullptr;
+    slot = empty_.begin()->second;
+  }
+  slot->segment->pin();
+  moveTo(stay == Stay::kBrief ? brief_ : recent_, *slot, clock_);
   while (recent_.size() > recentMax()) {
     Slot& first = *recent_.begin()->second;
     first.usedAt = clock_.load();
     moveTo(main_, first, first.usedAt);
   }
-  shardLock.lock();
-  shard.open = slot;
-  shard.openUsedBytes = BufferPool::kShiftBytes;
-  return true;
+  return slot;
 }
 
-void MemoryCache::closeSegment(Shard& shard) {
-  if (shard.open != nullptr) std::exchange(shard.open, nullptr)->segment->unpin();
+void MemoryCache::closeSegment(Open& open) {
+  if (open.slot != nullptr) std::exchange(open.slot, nullptr)->segment->unpin();
 }
 
 bool MemoryCache::addSlots() {
@@ -179,6 +196,19 @@ size_t MemoryCache::recentMax() const {
   return std::max<size_t>(2, limitBytes_ / Segment::kBytes / kRecentShare);
 }
 
+size_t MemoryCache::briefMax() const {
+  const uint64_t share = limitBytes_ / Segment::kBytes / kBriefShare;
+  return std::min<size_t>(std::max(share, kBriefSegmentsLeast), recentMax());
+}
+
+// Makes room for one more. Segments with unread data are pinned, and stay beyond the limit.
+void MemoryCache::retireOldBrief() {
+  const size_t kept = briefMax() - 1;
+  auto next = brief_.begin();
+  for (size_t old = brief_.size() - std::min(brief_.size(), kept); old != 0; --old)
+    if (Slot& slot = *(next++)->second; !slot.segment->isPinned()) retire(slot);
+}
+
 MemoryCache::Slot* MemoryCache::firstUnpinned(const Slots& list) {
   for (const auto& [time, slot] : list)
     if (!slot->segment->isPinned()) return slot;
@@ -206,13 +236,15 @@ bool MemoryCache::evict(uint64_t passesBeganAt) {
   Slot* oldest = leastRecentlyUsed();
   if (oldest != nullptr && !isUnused(victim) && (isUnused(oldest) || recent_.size() < recentMax()))
     victim = oldest;
+  if (victim == nullptr) victim = firstUnpinned(brief_);
   if (victim != nullptr) retire(*victim);
   return victim != nullptr;
 }
 
 void MemoryCache::shrink() {
   while (usedBytes() > limitBytes_) {
-    Slot* victim = leastRecentlyUsed();
+    Slot* victim = firstUnpinned(brief_);
+    if (victim == nullptr) victim = leastRecentlyUsed();
     if (victim == nullptr) victim = firstUnpinned(recent_);
     if (victim == nullptr) return;
     retire(*victim);
@@ -261,7 +293,7 @@ void MemoryCache::moveTo(Slots& list, Slot& slot, uint64_t time) {
   node.key() = time;
   slot.position = list.insert(std::move(node));
   slot.list = &list;
-  segmentsInUse_ = recent_.size() + main_.size();
+  segmentsInUse_ = recent_.size() + main_.size() + brief_.size();
 }
 
 // ---- returning memory ----
@@ -296,12 +328,23 @@ void MemoryCache::tick() {
   lock.unlock();
   shards_.forEach([isIdle](Shard& shard) {
     MutexLock shardLock(shard.mutex);
-    if (isIdle && shard.open != nullptr && shard.open->entries.empty()) closeSegment(shard);
+    for (Open& open : shard.open)
+      if (isIdle && open.slot != nullptr && open.slot->entries.empty()) closeSegment(open);
     shardLock.unlock();
     makeIdleLazy(shard, 0);
   });
+  if (isIdle) makeBriefLazy();
   checkSome();
   discardFree();
+}
+
+// These are not made lazy after each use, because they are about to be filled again.
+void MemoryCache::makeBriefLazy() {
+  std::vector<Slot*> slots;
+  MutexLock lock(mutex_);
+  for (const auto& [time, slot] : brief_) slots.push_back(slot);
+  lock.unlock();
+  for (Slot* slot : slots) slot->segment->makeLazy();
 }
 
 // khugepaged can turn lazy pages into ordinary ones, so this also repeats the advice.

@@ -71,8 +71,10 @@ class MemoryCache {
   uint64_t usedBytes() const { return segmentsInUse_ * Segment::kBytes + entries_ * kEntryBytes; }
   uint64_t reclaimedBytes() const { return reclaimedBytes_; }  // by the kernel, in total
 
+  // Data with a brief stay passes through a few segments, so the cache does not grow for it.
+  enum class Stay : uint8_t { kLasting, kBrief };
   // Memory for the range or for a first part of it, if anything can be evicted.
-  std::optional<Block> reserve(File& file, FileRange range);
+  std::optional<Block> reserve(File& file, FileRange range, Stay stay = Stay::kLasting);
   // The block from reserve() has been filled. It is ignored if a part of its range is cached.
   void insert(File& file, const Block& block);
 
@@ -96,6 +98,7 @@ class MemoryCache {
   static constexpr size_t kSegmentsPerMapping = 32, kCheckedPerTick = 256;
   static constexpr uint64_t kEntryBytes = 128;  // heap memory, which counts towards the limit
   static constexpr uint64_t kRecentShare = 16;
+  static constexpr uint64_t kBriefShare = 256, kBriefSegmentsLeast = 8;
   // Under strict overcommit: the cache's part of the commit limit that all else leaves unused.
   static constexpr uint64_t kCommitShare = 4;
   // A segment is replaceable after so many times the limit were read without it, and after a pause
@@ -110,15 +113,20 @@ class MemoryCache {
     std::shared_ptr<Segment> segment;
     Slots* list = nullptr;
     Slots::iterator position = {};
-    Shard* shard = nullptr;  // that has filled it last
+    Shard* shard = nullptr;      // that has filled it last
+    Stay stay = Stay::kLasting;  // set with `shard`
     std::atomic<uint64_t> usedAt{0};
     // By their keys in the files. The mutex of `shard` guards them.
     std::vector<std::pair<File*, uint64_t>> entries = {};
   };
+  struct Open {
+    Slot* slot = nullptr;  // is being filled, and has a pin for that
+    size_t usedBytes = 0;
+  };
   struct Shard {
-    Mutex mutex;                             // after the cache's; a thread holds at most one
-    Slot* open GUARDED_BY(mutex) = nullptr;  // is being filled, and has a pin for that
-    size_t openUsedBytes GUARDED_BY(mutex) = 0;
+    Mutex opening;  // before the cache's; held while a thread replaces an open segment
+    Mutex mutex;    // after the cache's; a thread holds at most one
+    std::array<Open, 2> open GUARDED_BY(mutex);  // by Stay
     std::vector<Slot*> dirty GUARDED_BY(mutex);  // used since they were made lazy; the oldest first
   };
 
@@ -128,15 +136,19 @@ class MemoryCache {
   void discardFree();
   void checkSome();
   size_t recentMax() const;
+  size_t briefMax() const;
+  void makeBriefLazy();
   static Slot* firstUnpinned(const Slots& list);
 
-  std::optional<Block> reserveInOpenSegment(File& file, FileRange range);
+  std::optional<Block> reserveInOpenSegment(File& file, FileRange range, Stay stay);
+  bool openSegment(const File& file, Stay stay);
   void countMiss(File& file, uint64_t bytes);  // needs the mutex of the file's shard
   Block pinned(Shard& shard, Slot& slot, FileRange range, std::byte* memory) REQUIRES(shard.mutex);
-  static void closeSegment(Shard& shard) REQUIRES(shard.mutex);
+  static void closeSegment(Open& open);
   static void makeIdleLazy(Shard& shard, size_t dirtyMax);
 
-  bool openSegment(const File& file) REQUIRES(mutex_);
+  Slot* takeSlot(Stay stay, uint64_t passesBeganAt) REQUIRES(mutex_);
+  void retireOldBrief() REQUIRES(mutex_);
   bool addSlots() REQUIRES(mutex_);
   Slot* leastRecentlyUsed() REQUIRES(mutex_);
   bool evict(uint64_t passesBeganAt) REQUIRES(mutex_);
@@ -145,7 +157,7 @@ class MemoryCache {
   bool retireIfEmpty(Slot& slot) REQUIRES(mutex_);
   void lose(Slot& slot) REQUIRES(mutex_);
   bool isInUse(const Slot& slot) const REQUIRES(mutex_) {
-    return slot.list == &recent_ || slot.list == &main_;
+    return slot.list == &recent_ || slot.list == &main_ || slot.list == &brief_;
   }
   void moveTo(Slots& list, Slot& slot, uint64_t time) REQUIRES(mutex_);
 
@@ -159,6 +171,7 @@ class MemoryCache {
   std::deque<Slot> slots_ GUARDED_BY(mutex_);
   Slots recent_ GUARDED_BY(mutex_);  // in the order of filling
   Slots main_ GUARDED_BY(mutex_);    // by their last use that leastRecentlyUsed() has seen
+  Slots brief_ GUARDED_BY(mutex_);   // in the order of filling
   Slots free_ GUARDED_BY(mutex_);    // without entries, but still with memory
   Slots empty_ GUARDED_BY(mutex_);
   Slots discarding_ GUARDED_BY(mutex_);

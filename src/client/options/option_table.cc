@@ -187,8 +187,8 @@ constexpr auto kOptions = std::to_array<Option>({
      .help = "how data workers wait for OSTs: io_uring if it is allowed (default), or always epoll"},
     {.name = "data_workers", .value = kNumber<&O::dataWorkers, 1, 16>,
      .flags = kLibrary | kVolume, .argument = "N",
-     .help = "threads that transfer data to and from each OSS data port (default: 2, out of up to "
-             "16 by CPU count)"},
+     .help = "threads that transfer data to and from each OSS data port (default: 2, out of one "
+             "for every two CPUs)"},
     {.name = "lanes", .value = kNumber<&O::lanes, 1, 8>,
      .flags = kVolume, .argument = "N",
      .help = "connections per data worker and OSS data port (default: 1)"},
@@ -217,10 +217,14 @@ constexpr auto kOptions = std::to_array<Option>({
     {.name = "stream", .value = kChoice<&O::streamed, kStreamed>,
      .flags = kRemount | kVolume, .argument = "auto|local|all|none",
      .help = "which large files bypass the page cache when read (default: auto, which means "
-             "those on this machine, and others from stream_min on)"},
+             "those that would not stay there, and the first pass over those on this machine)"},
     {.name = "stream_min", .value = kSize<&O::streamMinBytes, streamMin>,
      .flags = kRemount | kVolume, .argument = "SIZE",
-     .help = "smallest file that goes into the memory cache; smaller ones use the page cache "
+     .help = "stream remote files from this size on, and no others (default: decide by what the "
+             "mount has been reading)"},
+    {.name = "stream_after", .value = kSize<&O::streamAfterBytes, streamMin>,
+     .flags = kRemount | kVolume, .argument = "SIZE",
+     .help = "how much of large files the mount reads through the page cache before it streams "
              "(default: half of the memory, at least 512M)"},
     {.name = "readahead_kb", .value = kNumber<&O::readaheadKib, 0, 1 << 20, kKibibytes>,
      .parseInLibrary = kNumber<&O::readaheadKib, 0, 1 << 18, kKibibytes>.parse,
@@ -236,7 +240,7 @@ constexpr auto kOptions = std::to_array<Option>({
      .help = "trace, debug, info (default), warning, error or off"},
     {.name = "io_uring_q_depth", .value = kNumber<&O::uringQueueDepth, 16, 1024>, .argument = "N",
      .help = "io_uring requests in flight per CPU, 16 to 1024"},
-    {.name = "threads", .value = kNumber<&O::threads, 1, 64>,
+    {.name = "threads", .value = kNumber<&O::threads, 1, 256>,
      .flags = kVolume, .argument = "N",
      .help = "threads that serve FUSE requests (default: by CPU count)"},
     {.name = "cache_dir", .value = kText<&O::cacheDirectory, cacheDirectory>,

@@ -15,6 +15,7 @@ namespace trainfs::client {
 namespace {
 
 constexpr size_t kConnectionsMax = 32768;
+constexpr uint32_t kDataThreadsMax = 256;
 
 // Reads by itself what it can; cuts what else callers ask for into frames, for the router.
 class RoutedDataClient final : public DataClient {
@@ -283,7 +284,7 @@ class RoutedDataClient final : public DataClient {
 std::unique_ptr<DataClient> DataClient::create(const DataClientOptions& options) {
   DataClientOptions checked = options;
   checked.workers = std::clamp(options.workers, 1u, 16u);
-  checked.threads = std::min(options.threads, 16u);
+  checked.threads = std::min(options.threads, kDataThreadsMax);
   checked.lanesPerWorker = std::clamp(options.lanesPerWorker, 1u, 8u);
   checked.inFlightPerConnection = std::clamp(options.inFlightPerConnection, 1u, 1024u);
   // The other half of the descriptors is for short-circuit reads, the MDSs and FUSE.

@@ -64,7 +64,7 @@ struct DataClientOptions {
   std::shared_ptr<GrantTable> grants = {};      // may be null if the key needs none
   ChainDemand* demand = nullptr;  // outlives the client; null: all maps are whole
   bool encrypt = false;  // data crosses the network only encrypted, whatever the policy says
-  // If this is more than `workers`, the ports spread over so many threads, at most 16. Each port
+  // If this is more than `workers`, the ports spread over so many threads, at most 256. Each port
   // still has `workers` of them, so the connections and lanes stay the same.
   uint32_t threads = 0;
   // From kLevelScale on, one connection to an OSS serves all its objects; see PortChoice. Such a

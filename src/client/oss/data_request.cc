@@ -83,15 +83,19 @@ void RequestList::swap(RequestList& other) {
 }
 
 Request* RequestPool::take() {
+  const size_t index = Stripes<List>::indexOfThread();
   {
-    std::lock_guard lock(mutex_);
-    if (!free_.empty()) {
-      Request* request = free_.back().release();
-      free_.pop_back();
+    List& list = lists_.at(index);
+    const MutexLock lock(list.mutex);
+    if (!list.free.empty()) {
+      Request* request = list.free.back().release();
+      list.free.pop_back();
       return request;
     }
   }
-  return new Request;
+  auto* request = new Request;
+  request->poolList = index;
+  return request;
 }
 
 void RequestPool::give(Request* request) {
@@ -104,9 +108,10 @@ void RequestPool::give(Request* request) {
   request->deniedGrants = 0;
   request->replica = {};
   request->hotTurn.reset();
-  std::lock_guard lock(mutex_);
-  if (free_.size() < kPooledRequests) {
-    free_.emplace_back(request);
+  List& list = lists_.at(request->poolList);
+  const MutexLock lock(list.mutex);
+  if (list.free.size() < kPooledRequests) {
+    list.free.emplace_back(request);
   } else {
     delete request;
   }

@@ -13,7 +13,9 @@
 #include <vector>
 
 #include "auth/grants.h"
+#include "client/base/striped_mutex.h"
 #include "client/oss/data_client.h"
+#include "trainfs/base/mutex.h"
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::client {
@@ -112,6 +114,7 @@ struct Request {
   uint32_t lane = 0;          // of a fence
   uint64_t id = 0;            // stays the same however often it is sent
   uint32_t payloadBytes = 0;  // of a read's reply at most, of a write exactly
+  uint32_t poolList = 0;      // see RequestPool
   uint32_t badSums = 0;
   uint32_t refusals = 0;  // kRetry in a row
   bool sent = false;      // a server may have it: still carry it out, or use its memory
@@ -181,8 +184,12 @@ class RequestPool {
   void give(Request* request);
 
  private:
-  std::mutex mutex_;
-  std::vector<std::unique_ptr<Request>> free_;  // at most kPooledRequests
+  // A request returns to the list of the thread that took it.
+  struct List {
+    Mutex mutex;
+    std::vector<std::unique_ptr<Request>> free GUARDED_BY(mutex);  // at most kPooledRequests
+  };
+  Stripes<List> lists_;
 };
 
 // Cuts what an operation is about into frames: one chain, one data port, at most kBulkExtentsMax

@@ -1,5 +1,6 @@
 #include "client/prefetch/epoch_ahead.h"
 
+#include <utility>
 #include <vector>
 
 #include "client/cache/inodes.h"
@@ -10,7 +11,8 @@ namespace trainfs::client {
 static_assert(EpochTracker::kUnreadBytesMax <= SmallBuffers::kBytesMax);
 static_assert(EpochTracker::kFileBytesLeast >= SmallBuffers::kFileBytesLeast);
 
-void EpochAhead::read(InodeId directory, size_t unknownEntries, InodeId file, uint64_t bytes) {
+void EpochAhead::read(InodeId directory, size_t unknownEntries, InodeId file, uint64_t bytes,
+                      Strand::FollowUps& followUps) {
   if (bytes > SmallBuffers::kFileBytesMax) return;
   const auto inode = inodes_.find(directory);
   const EpochTracker::Read read{.parent = inodes_.parentOf(directory),
@@ -26,18 +28,13 @@ void EpochAhead::read(InodeId directory, size_t unknownEntries, InodeId file, ui
             return inodes_.entries().inodesOf(id, EpochTracker::kFilesMax / 2);
           },
       .bytesOf = [this](InodeId id) { return files_.bytesToPrefetch(id); }};
-  MutexLock lock(mutex_);
   if (!tracker_.note(read) || *batches_ >= kBatchesInFlightMax) return;
-  const auto files = tracker_.take(read, source);
+  auto files = tracker_.take(read, source);
   if (files.empty()) return;
   ++*batches_;
-  lock.unlock();
-  files_.prefetch(files, {nullptr, [batches = batches_](void*) { --*batches; }});
-}
-
-void EpochAhead::tick() {
-  const MutexLock lock(mutex_);
-  tracker_.tick();
+  followUps.emplace_back([this, files = std::move(files)] {
+    files_.prefetch(files, {nullptr, [batches = batches_](void*) { --*batches; }});
+  });
 }
 
 }  // namespace trainfs::client

@@ -1,14 +1,14 @@
 // Names the remaining small files of an epoch that EpochTracker has recognised to SmallFiles,
-// in batches. The entry table supplies the files, so this sends no MDS request. Thread-safe; no
-// caller waits for a batch.
+// in batches. The entry table supplies the files, so this sends no MDS request. All calls come
+// from OpenAhead's strand, and none waits for a batch.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <memory>
 
+#include "client/base/strand.h"
 #include "client/prefetch/epoch_tracker.h"
-#include "trainfs/base/mutex.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
@@ -21,8 +21,9 @@ class EpochAhead {
   EpochAhead(Inodes& inodes, SmallFiles& files) : inodes_(inodes), files_(files) {}
 
   // A process has read the whole file.
-  void read(InodeId directory, size_t unknownEntries, InodeId file, uint64_t bytes);
-  void tick();  // every few seconds
+  void read(InodeId directory, size_t unknownEntries, InodeId file, uint64_t bytes,
+            Strand::FollowUps& followUps);
+  void tick() { tracker_.tick(); }  // every few seconds
 
  private:
   // Reads that a process waits for queue behind these.
@@ -32,8 +33,7 @@ class EpochAhead {
   SmallFiles& files_;
   const std::shared_ptr<std::atomic<uint32_t>> batches_ =
       std::make_shared<std::atomic<uint32_t>>(0);
-  Mutex mutex_;  // before the locks of Inodes and of ReadAhead
-  EpochTracker tracker_ GUARDED_BY(mutex_);
+  EpochTracker tracker_;
 };
 
 }  // namespace trainfs::client

@@ -16,12 +16,23 @@ EntryPrefetchRule::Page summaryOfPage(const DirPage& page) {
 
 }  // namespace
 
+void NamesAhead::note(Use use) {
+  if (uses_.push(use) >= kUsesPerStripeMax) lockRule();
+}
+
+std::unique_lock<StripedMutex> NamesAhead::lockRule() {
+  std::unique_lock lock(mutex_);
+  for (const Use& use : uses_.takeAll())
+    use.wantsData ? rule_.wantData(use.directory) : rule_.hit(use.directory);
+  return lock;
+}
+
 void NamesAhead::lookedUp(InodeId id) {
   if (!coherence_.mayCache()) return;
   const InodeId parent = inodes_.parentOf(id);
   // With a dataset larger than the table, pages would only displace each other.
   const size_t room = inodes_.entries().room();
-  MutexLock lock(mutex_);
+  auto lock = lockRule();
   const auto request = rule_.missed(id, parent, room);
   lock.unlock();
   if (!request) return;
@@ -37,7 +48,7 @@ void NamesAhead::lookedUpAbsent(InodeId id) {
   if (!coherence_.mayCache() || !inodes_.entries().hasRoomFor(EntryPrefetchRule::kWholeEntriesMax))
     return;
   const size_t known = inodes_.entries().countOf(id);
-  MutexLock lock(mutex_);
+  auto lock = lockRule();
   const uint32_t entries = rule_.missedAbsent(id, known);
   lock.unlock();
   if (entries == 0) return;
@@ -50,7 +61,7 @@ void NamesAhead::lookedUpAbsent(InodeId id) {
 void NamesAhead::fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page) {
   if (!page || !page->keepNames) return;
   if (!page->whole) {
-    const MutexLock lock(mutex_);
+    const auto lock = lockRule();
     return rule_.fetchedPart(id, summaryOfPage(*page));
   }
   inodes_.takeAhead(id, *page, askedAt);
@@ -68,25 +79,24 @@ void NamesAhead::fetched(InodeId id, Instant askedAt, Result<DirPage> page) {
   }
   // A lookup can hit an entry as soon as the table has it, so the rule learns of the page first.
   {
-    const MutexLock lock(mutex_);
+    const auto lock = lockRule();
     rule_.fetched(id, summary);
   }
   if (page && page->keepNames) inodes_.takeAhead(id, *page, askedAt);
 }
 
 void NamesAhead::hit(InodeId id) {
-  const MutexLock lock(mutex_);
-  rule_.hit(id);
+  note({.directory = id});
 }
 
 void NamesAhead::listedNames(InodeId id, uint64_t after) {
-  const MutexLock lock(mutex_);
+  const auto lock = lockRule();
   rule_.listedNames(id, after);
 }
 
 size_t NamesAhead::unknownEntries(InodeId id) {
   const size_t known = inodes_.entries().countOf(id);
-  const MutexLock lock(mutex_);
+  const auto lock = mutex_.share();
   return rule_.unknownEntries(id, known);
 }
 
@@ -100,13 +110,12 @@ std::shared_ptr<const std::string> NamesAhead::counted(std::string data) {
 }
 
 void NamesAhead::openedOnMdt(InodeId id) {
-  const MutexLock lock(mutex_);
-  rule_.wantData(id);
+  note({.directory = id, .wantsData = true});
 }
 
 void NamesAhead::dropIdle() {
   if (*dataBytes_ >= kDataBytesMax) inodes_.dropData();
-  const MutexLock lock(mutex_);
+  const auto lock = lockRule();
   rule_.tick();
 }
 

@@ -8,13 +8,15 @@
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 #include <string>
 
+#include "client/base/striped_mutex.h"
+#include "client/base/striped_queue.h"
 #include "client/cache/coherence.h"
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
 #include "client/prefetch/entry_prefetch_rule.h"
-#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -41,7 +43,16 @@ class NamesAhead {
 
  private:
   static constexpr size_t kDataBytesMax = 64 * kMiB;
+  static constexpr size_t kUsesPerStripeMax = 256;
 
+  // Each open can report one. They cause no request, so the rule gets them before its next decision.
+  struct Use {
+    InodeId directory;
+    bool wantsData = false;  // otherwise it is a hit
+  };
+
+  void note(Use use);
+  std::unique_lock<StripedMutex> lockRule();  // and brings it up to date
   void fetched(InodeId id, Instant askedAt, Result<DirPage> page);
   void fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page);
   std::shared_ptr<const std::string> counted(std::string data);
@@ -49,8 +60,9 @@ class NamesAhead {
   MdsClient& mds_;
   Inodes& inodes_;
   Coherence& coherence_;
-  Mutex mutex_;
-  EntryPrefetchRule rule_ GUARDED_BY(mutex_);
+  StripedQueue<Use> uses_;
+  StripedMutex mutex_;  // guards the rule
+  EntryPrefetchRule rule_;
   // Of prefetched data that has not been read yet.
   std::shared_ptr<std::atomic<size_t>> dataBytes_ = std::make_shared<std::atomic<size_t>>(0);
 };

@@ -29,26 +29,34 @@ void OpenAhead::read(Inode& inode, size_t bytes) {
   const InodeId id = whole.parent;
   if (id == kNoInode || !data_.isOn()) return;
   const size_t unknown = names_.unknownEntries(id);
-  epoch_.read(id, unknown, inode.id, whole.sizeBytes);
-  std::unique_lock lock(mutex_);
+  strand_.postHint([this, whole, unknown, file = inode.id](Strand::FollowUps& followUps) {
+    epoch_.read(whole.parent, unknown, file, whole.sizeBytes, followUps);
+    noteRead(whole.parent, file, unknown, followUps);
+  });
+}
+
+void OpenAhead::noteRead(InodeId id, InodeId file, size_t unknownEntries,
+                         Strand::FollowUps& followUps) {
   auto* directory = use(id);
   if (directory == nullptr) return;
   if (directory->order) {
-    auto next = directory->order->note(inode.id);
-    lock.unlock();
-    for (auto& file : next) open(file.inode);
+    for (const auto& next : directory->order->note(file))
+      followUps.emplace_back([this, inode = next.inode] { open(inode); });
   } else if (++directory->reads % kReadsPerPage == 0 &&
-             directory->reads * kUnknownNamesPerRead >= unknown &&
+             directory->reads * kUnknownNamesPerRead >= unknownEntries &&
              !std::exchange(directory->listing, true)) {
-    uint64_t after = directory->cookie;
-    lock.unlock();
-    mds_.readdir(id, after, kPageNames, Listed::kNames,
-                 [=, this](Result<DirPage> page) { listed(id, after, page); });
+    followUps.emplace_back([this, id, after = directory->cookie] { list(id, after); });
   }
 }
 
+// The reply arrives on the one MDS thread, and matters only to the next read.
+void OpenAhead::list(InodeId id, uint64_t after) {
+  mds_.readdir(id, after, kPageNames, Listed::kNames, [=, this](Result<DirPage> page) {
+    strand_.leave([=, this, page = std::move(page)](auto&) { listed(id, after, page); });
+  });
+}
+
 void OpenAhead::listed(InodeId id, uint64_t after, const Result<DirPage>& page) {
-  std::lock_guard lock(mutex_);
   auto directory = std::ranges::find(directories_, id, &Directory::id);
   if (directory == directories_.end() || directory->cookie != after) return;
   if (page.errnoOrZero() == EACCES) return;  // the key may not list it, so do not ask again
@@ -74,10 +82,11 @@ void OpenAhead::open(InodeId file) {
 }
 
 void OpenAhead::dropIdle() {
-  epoch_.tick();
-  std::lock_guard lock(mutex_);
-  uint64_t before = std::exchange(droppedAt_, reads_);
-  directories_.remove_if([=](Directory& each) { return each.usedAt <= before; });
+  strand_.post([this](auto&) {
+    epoch_.tick();
+    uint64_t before = std::exchange(droppedAt_, reads_);
+    directories_.remove_if([=](Directory& each) { return each.usedAt <= before; });
+  });
 }
 
 }  // namespace trainfs::client

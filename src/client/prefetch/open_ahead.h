@@ -6,9 +6,9 @@
 #pragma once
 
 #include <list>
-#include <mutex>
 #include <optional>
 
+#include "client/base/strand.h"
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
 #include "client/prefetch/epoch_ahead.h"
@@ -52,8 +52,12 @@ class OpenAhead {
     std::vector<FileOrder::File> files = {};
     std::optional<FileOrder> order = {};  // of these, once all are there
   };
-  Directory* use(InodeId id);               // null: there is no room. mutex_ held
+  // These run on the strand.
+  Directory* use(InodeId id);  // null: there is no room
+  void noteRead(InodeId id, InodeId file, size_t unknownEntries, Strand::FollowUps& followUps);
   void listed(InodeId id, uint64_t after, const Result<DirPage>& page);
+
+  void list(InodeId id, uint64_t after);
   void open(InodeId file);
 
   MdsClient& mds_;
@@ -61,8 +65,8 @@ class OpenAhead {
   NamesAhead& names_;
   ReadAhead& data_;
   SmallFiles& smallFiles_;
+  Strand strand_;  // guards all that follows; patterns show only in the order of all reads
   EpochAhead epoch_;
-  std::mutex mutex_;
   std::list<Directory> directories_;  // the last one used comes first
   uint64_t reads_ = 0, droppedAt_ = 0;
 };

@@ -167,7 +167,8 @@ std::vector<FileRange> ReadAhead::take(File& file, Sources& sources) {
   while (at != file.pieces.end() && at->second->range().offsetBytes < range.endBytes()) {
     Piece& piece = *sources.pieces.emplace_back(at->second);
     subtract(gaps, piece.range());
-    piece.wantedBytes -= std::min(within(range, piece.range()).lengthBytes, piece.wantedBytes);
+    piece.wantedBytes -=
+        std::min(within(sources.range, piece.range()).lengthBytes, piece.wantedBytes);
     at = piece.isSpent() ? file.pieces.erase(at) : std::next(at);
   }
   if (file.inode->hints.retained)
@@ -277,7 +278,8 @@ void ReadAhead::prefetch(File& file, Expected expected, Pieces& fresh) {
       Piece& piece = *fresh.emplace_back(newPiece(file, {at, gap.endBytes() - at}, true, true));
       const uint64_t bytes = piece.range().lengthBytes;
       const bool inner = at != range.offsetBytes && at + bytes != range.endBytes();
-      piece.wantedBytes = bytes - (inner ? 0 : std::min(expected.spareBytes, bytes));
+      const uint64_t wanted = within(expected.range, piece.range()).lengthBytes;
+      piece.wantedBytes = wanted - (inner ? 0 : std::min(expected.spareBytes, wanted));
       statistics_.bytesReadAhead += bytes;
       at += bytes;
     }
@@ -289,7 +291,9 @@ ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUse
   range.lengthBytes = std::min(range.lengthBytes, kPieceBytes);
   auto& retained = file.inode->hints.retained;
   if (file.retains && !retained) retained = std::make_shared<RetainedData>(file.version, cache_);
-  const auto block = file.retains ? cache_->reserve(retained->cached, range) : std::nullopt;
+  const auto stay =
+      file.inode->hints.isReadOnce ? MemoryCache::Stay::kBrief : MemoryCache::Stay::kLasting;
+  const auto block = file.retains ? cache_->reserve(retained->cached, range, stay) : std::nullopt;
   if (!block && !mayUsePool) return nullptr;
   Places::Place place;
   if (ahead || !block) {

@@ -206,10 +206,52 @@ std::vector<size_t> RecordFile::findExtents(uint32_t tag, size_t chunks) {
   return offsets;
 }
 
-// The lowest chunk fills first, so that the others can become empty.
+RecordFile::SpareLists* RecordFile::spareListsOf(RecordKind kind) {
+  if (kind == RecordKind::kHandle) return &spareHandles_;
+  return kind == RecordKind::kLookup ? &spareLookups_ : nullptr;
+}
+
+RecordFile::Spares* RecordFile::ownSpares(RecordKind kind) {
+  SpareLists* lists = spareListsOf(kind);
+  return lists == nullptr ? nullptr : &lists->at(SpareLists::indexOfThread());
+}
+
+void RecordFile::returnSpares(RecordKind kind) {
+  SpareLists* lists = spareListsOf(kind);
+  if (lists == nullptr) return;
+  Table& table = tableOf(kind);
+  lists->forEach([&](Spares& spares) {
+    const std::lock_guard sparesLock(spares.mutex);
+    const std::lock_guard lock(table.mutex);
+    giveSlots(table, spares.records, 0);
+  });
+}
+
 void* RecordFile::allocate(RecordKind kind, size_t bytes) {
   Table& table = tableOf(kind);
-  const std::lock_guard lock(table.mutex);
+  Spares* spares = ownSpares(kind);
+  if (spares == nullptr) {
+    const std::lock_guard lock(table.mutex);
+    return takeSlot(kind, bytes);
+  }
+  const std::lock_guard sparesLock(spares->mutex);
+  auto& records = spares->records;
+  if (records.empty()) {
+    const std::lock_guard lock(table.mutex);
+    void* first = takeSlot(kind, bytes);
+    // Spares alone never make the file grow.
+    while (records.size() < kSparesPerBatch && !table.withRoom.empty())
+      records.push_back(takeSlot(kind, bytes));
+    return first;
+  }
+  void* record = records.back();
+  records.pop_back();
+  return record;
+}
+
+// The lowest chunk fills first, so that the others can become empty.
+void* RecordFile::takeSlot(RecordKind kind, size_t bytes) {
+  Table& table = tableOf(kind);
   if (table.withRoom.empty()) {
     const size_t added = isComplete() ? addChunk() : 0;
     if (added == 0) return nullptr;
@@ -235,10 +277,26 @@ void* RecordFile::allocate(RecordKind kind, size_t bytes) {
 
 void RecordFile::release(RecordKind kind, void* record) {
   std::atomic_ref(firstWordOf(record)).store(0, std::memory_order_release);
+  Table& table = tableOf(kind);
+  Spares* spares = ownSpares(kind);
+  if (spares == nullptr) {
+    const std::lock_guard lock(table.mutex);
+    return giveSlot(table, record);
+  }
+  const std::lock_guard sparesLock(spares->mutex);
+  spares->records.push_back(record);
+  if (spares->records.size() < 2 * kSparesPerBatch) return;
+  const std::lock_guard lock(table.mutex);
+  giveSlots(table, spares->records, kSparesPerBatch);
+}
+
+void RecordFile::giveSlots(Table& table, std::vector<void*>& records, size_t kept) {
+  for (; records.size() > kept; records.pop_back()) giveSlot(table, records.back());
+}
+
+void RecordFile::giveSlot(Table& table, void* record) {
   const auto position = static_cast<size_t>(static_cast<std::byte*>(record) - memory_);
   const size_t offset = position / kChunkBytes * kChunkBytes;
-  Table& table = tableOf(kind);
-  const std::lock_guard lock(table.mutex);
   Chunk& chunk = table.chunks[offset];
   chunk.free.push_back(static_cast<uint16_t>((position - offset) / table.recordBytes));
   --chunk.used;
@@ -247,6 +305,7 @@ void RecordFile::release(RecordKind kind, void* record) {
 }
 
 size_t RecordFile::count(RecordKind kind) {
+  returnSpares(kind);
   Table& table = tableOf(kind);
   const std::lock_guard lock(table.mutex);
   return table.used;
@@ -255,6 +314,7 @@ size_t RecordFile::count(RecordKind kind) {
 // The first page stays, because it has the chunk's head.
 void RecordFile::trim() {
   const auto pageBytes = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  for (size_t kind = 0; kind < kKinds; ++kind) returnSpares(static_cast<RecordKind>(kind));
   for (Table& table : tables_) {
     const std::lock_guard lock(table.mutex);
     for (auto& [offset, chunk] : table.chunks) {

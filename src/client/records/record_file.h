@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "trainfs/base/descriptor.h"
+#include "trainfs/base/stripes.h"
 
 namespace trainfs::client {
 
@@ -113,7 +114,23 @@ class RecordFile {
     std::vector<void*> inherited;
   };
 
+  // Each open and first lookup needs a record. Threads keep some unused ones of these two kinds,
+  // so that they rarely lock the table.
+  static constexpr size_t kSparesPerBatch = 32;
+  struct Spares {
+    std::mutex mutex;  // before that of a table
+    std::vector<void*> records;
+  };
+  using SpareLists = Stripes<Spares>;
+
   explicit RecordFile(Descriptor file);
+  SpareLists* spareListsOf(RecordKind kind);  // null: that kind has none
+  Spares* ownSpares(RecordKind kind);
+  void returnSpares(RecordKind kind);
+  // These three need the table's mutex.
+  void* takeSlot(RecordKind kind, size_t bytes);  // null: there is no room
+  void giveSlot(Table& table, void* record);
+  void giveSlots(Table& table, std::vector<void*>& records, size_t kept);
   Head& head() const;
   Table& tableOf(RecordKind kind) { return tables_.at(static_cast<size_t>(kind)); }
   size_t addChunk();  // its offset, or 0
@@ -128,6 +145,7 @@ class RecordFile {
   std::mutex growthMutex_;  // after that of a table
   size_t sizeBytes_ = 0;
   std::array<Table, kKinds> tables_;
+  SpareLists spareHandles_, spareLookups_;
 };
 
 // Owns one record. It is empty if there is no file, or no room in it.

@@ -169,9 +169,10 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
     request->fillsPages(fill, size > pageBytes());
   }
   auto transfer = std::make_shared<Transfer>(request->answerBuffer(), std::move(place));
-  auto& streaming = request->mount().streaming();
-  if (!handle.cached && fills) streaming.noteMapped(*handle.file.inode);
-  if (handle.streamed && !fills && !(file->flags & O_DIRECT)) streaming.noteRead(handle, size);
+  if (fills || (file->flags & O_DIRECT) == 0) {
+    if (const uint64_t bytes = request->mount().streaming().noteRead(handle, range, fills))
+      request->client().statistics().bytesStreamed += bytes;
+  }
   const std::span buffer(transfer->memory(), range.lengthBytes);
   spawn(serveRead({.request = request,
                    .file = handle.file,

@@ -67,6 +67,7 @@ void FuseMount::start() {
   client_.start(invalidator_, [this, peakInodes = size_t{0}]() mutable {
     secondTries_.dropOld();
     relay_.dropOld();
+    streaming_.tick();
     resizes_.dropOld(Resizes::Clock::now());
     recordServers();
     if (client_.key().needsGrants()) updateHandleRecords(*this, false);
@@ -114,9 +115,7 @@ void FuseMount::follow(const MountOptions& options) {
   // Under strict overcommit, no memory is spare: what the cache has, jobs cannot allocate.
   const uint64_t spareBytes = uncommittedBytes() ? 0 : memoryBytes;
   client_.readAhead().setMemoryCache(isPercent ? spareBytes / 100 * size : size);
-  streaming_.configure(
-      options.streamed, client_.readAhead().hasMemoryCache(),
-      options.streamMinBytes != 0 ? options.streamMinBytes : Streaming::tooLargeFor(memoryBytes));
+  streaming_.configure(options, client_.readAhead().hasMemoryCache(), memoryBytes);
 }
 
 }  // namespace trainfs::client

@@ -85,6 +85,8 @@ void init(void* userdata, fuse_conn_info* connection) {
   connection->max_background = kBackgroundMax;
   connection->congestion_threshold = kCongestedAt;
   connection->time_gran = 1;
+  // ReceiveLoop handles interrupts itself. libfuse would list all requests under one mutex for them.
+  connection->no_interrupt = 1;
   features.offersUring = (connection->capable_ext & FUSE_CAP_OVER_IO_URING) != 0;
   features.mapsDirectIo = fuse_get_feature_flag(connection, FUSE_CAP_DIRECT_IO_ALLOW_MMAP);
   if (!features.mapsDirectIo)

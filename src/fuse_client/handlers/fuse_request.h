@@ -48,7 +48,7 @@ class Request final : public CallContext,
   const CallerPtr& chargedCaller() const { return charge_.caller; }
   void chargeTo(CallerPtr caller) { charge_.caller = std::move(caller); }
   uint64_t number() const { return number_; }  // see ReceiveLoop::currentRequest
-  bool answered() const { return answered_.load(std::memory_order_acquire); }
+  bool answered() const { return answered_.load(); }
   std::chrono::steady_clock::time_point receivedAt() const { return begunAt_; }
   std::chrono::nanoseconds age() const { return std::chrono::steady_clock::now() - begunAt_; }
 

@@ -1,14 +1,17 @@
 // The requests that are with servers at present, so that those whose callers are being killed can
-// be found. Any thread; entering and leaving cost a lock that is hardly ever contended.
+// be found. Any thread. Each stripe of threads has its own list, and a request that its handler has
+// answered takes no lock.
 #pragma once
 
 #include <kj/list.h>
 
-#include <array>
-#include <cstdint>
+#include <atomic>
+#include <cstddef>
 #include <memory>
 #include <mutex>
 #include <vector>
+
+#include "client/base/striped_mutex.h"
 
 namespace trainfs::client {
 
@@ -16,9 +19,11 @@ class Request;
 
 class InFlight {
  public:
+  static constexpr size_t kNoStripe = -1;
   // What a request inherits: its place in a list.
   struct Link {
     kj::ListLink<Link> inList;
+    std::atomic<size_t> stripe{kNoStripe};
   };
 
   // Unless it is answered already. From then on another thread may answer it at any moment.
@@ -27,17 +32,11 @@ class InFlight {
   std::vector<std::weak_ptr<Request>> all();
 
  private:
-  static constexpr size_t kShards = 16;
   struct Shard {
     std::mutex mutex;
     kj::List<Link, &Link::inList> requests;
   };
-  Shard& shardOf(const Link& request) {
-    return shards_[(reinterpret_cast<uintptr_t>(&request) / kSpacing) % kShards];
-  }
-  static constexpr uintptr_t kSpacing = 256;  // neighbours on the heap in different shards
-
-  std::array<Shard, kShards> shards_;
+  Stripes<Shard> shards_;
 };
 
 }  // namespace trainfs::client

@@ -3,21 +3,24 @@
 namespace trainfs::client {
 
 void MovedDirectories::add(Entry entry) {
-  const std::lock_guard lock(mutex_);
-  if (parents_.size() < kDirectoriesMax)
-    parents_.try_emplace(entry.directory, Parents{.current = entry.parent});
+  Shard& shard = shards_.of(entry.directory);
+  const MutexLock lock(shard.mutex);
+  if (shard.parents.size() < kDirectoriesMax / Stripes<Shard>::kCount)
+    shard.parents.try_emplace(entry.directory, Parents{.current = entry.parent});
 }
 
 void MovedDirectories::forget(InodeId directory) {
-  const std::lock_guard lock(mutex_);
-  parents_.erase(directory);
+  Shard& shard = shards_.of(directory);
+  const MutexLock lock(shard.mutex);
+  shard.parents.erase(directory);
 }
 
 std::optional<MovedDirectories::Move> MovedDirectories::find(Entry entry, int thread,
                                                              Clock::time_point receivedAt) {
-  const std::lock_guard lock(mutex_);
-  const auto found = parents_.find(entry.directory);
-  if (found == parents_.end()) return std::nullopt;
+  Shard& shard = shards_.of(entry.directory);
+  const MutexLock lock(shard.mutex);
+  const auto found = shard.parents.find(entry.directory);
+  if (found == shard.parents.end()) return std::nullopt;
   Parents& parents = found->second;
   if (parents.current != entry.parent) return Move{parents.current};
   if (receivedAt >= parents.retriesEndAt) return std::nullopt;
@@ -27,9 +30,10 @@ std::optional<MovedDirectories::Move> MovedDirectories::find(Entry entry, int th
 }
 
 void MovedDirectories::replied(Entry entry, int thread, Clock::time_point now) {
-  const std::lock_guard lock(mutex_);
-  const auto found = parents_.find(entry.directory);
-  if (found != parents_.end() && found->second.current != entry.parent)
+  Shard& shard = shards_.of(entry.directory);
+  const MutexLock lock(shard.mutex);
+  const auto found = shard.parents.find(entry.directory);
+  if (found != shard.parents.end() && found->second.current != entry.parent)
     found->second = {entry.parent, found->second.current, now + kRetryTime, thread};
 }
 

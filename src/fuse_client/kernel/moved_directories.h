@@ -6,11 +6,12 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
-#include <mutex>
 #include <optional>
 #include <unordered_map>
 #include <vector>
 
+#include "client/base/striped_mutex.h"
+#include "trainfs/base/mutex.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
@@ -52,13 +53,16 @@ class MovedDirectories {
     Clock::time_point retriesEndAt;
     int firstThread = 0;
   };
+  struct Shard {
+    Mutex mutex;
+    std::unordered_map<InodeId, Parents> parents GUARDED_BY(mutex);
+  };
 
   std::atomic<int>& slotOf(int thread) { return lookupThreads_[thread % lookupThreads_.size()]; }
 
   std::atomic<int> renamer_{0};
   std::array<std::atomic<int>, 256> lookupThreads_{};
-  std::mutex mutex_;
-  std::unordered_map<InodeId, Parents> parents_;
+  Stripes<Shard> shards_;  // by directory
 };
 
 }  // namespace trainfs::client

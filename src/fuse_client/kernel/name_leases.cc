@@ -118,8 +118,8 @@ bool NameLeases::isRepeated(InodeId inode) {
 }
 
 NameLeases::Clock::duration NameLeases::sinceRecall(InodeId directory) const {
-  std::lock_guard lock(mutex_);
-  return Clock::now() - recalledAt_[slotOf(directory)];
+  const Clock::time_point recalledAt = recalledAt_[slotOf(directory)];
+  return Clock::now() - recalledAt;
 }
 
 NameLeases::LeasePtr NameLeases::grant(EntryName entry, InodeId inode, int caller,
@@ -139,11 +139,12 @@ NameLeases::LeasePtr NameLeases::grantListing(InodeId directory, const void* han
 NameLeases::LeasePtr NameLeases::add(InodeId directory, Held held) {
   auto lease = held.lease;
   // The kernel reports 0 for a thread outside the client's PID namespace.
-  if (lease->caller == 0 || withheld_) return nullptr;
+  if (lease->caller == 0 || withheld_ || count_ >= kLeasesMax) return nullptr;
   std::lock_guard lock(mutex_);
   if (!on_ || count_ >= kLeasesMax || !unconfirmed_.emplace(lease->caller, lease).second)
     return nullptr;
   anyUnconfirmed_ = true;
+  ++unconfirmedOf(lease->caller);
   leases_[directory].push_back(std::move(held));
   if (count_++ == 0) changed_.notify_all();
   return lease;
@@ -163,7 +164,7 @@ void NameLeases::cancel(const LeasePtr& lease) {
 }
 
 void NameLeases::callerReturned(int caller) {
-  if (!anyUnconfirmed_) return;
+  if (unconfirmedOf(caller) == 0) return;
   std::lock_guard lock(mutex_);
   if (auto found = unconfirmed_.find(caller); found != unconfirmed_.end())
     startExpiry(*found->second);
@@ -183,6 +184,7 @@ void NameLeases::startExpiry(Lease& lease) {
   if (found == unconfirmed_.end() || found->second.get() != &lease) return;
   lease.expiresAt = Clock::now() + lease.duration + kExtraJiffies * jiffy_;
   unconfirmed_.erase(found);
+  --unconfirmedOf(lease.caller);
   anyUnconfirmed_ = !unconfirmed_.empty();
 }
 

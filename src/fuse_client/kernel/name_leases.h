@@ -110,6 +110,9 @@ class NameLeases {
   };
 
   static size_t slotOf(InodeId inode);
+  std::atomic<uint32_t>& unconfirmedOf(int caller) {
+    return unconfirmedCounts_.at(static_cast<size_t>(caller) % kSlots);
+  }
   LeasePtr add(InodeId directory, Held held);
   void run();
   void wait(std::unique_lock<std::mutex>& lock, Waiter waiter);
@@ -126,11 +129,13 @@ class NameLeases {
   std::atomic<bool> anyUnconfirmed_{false};
   // The last lookup in each slot: a tag of the inode, and the low bits of a time in milliseconds.
   std::array<std::atomic<uint64_t>, kSlots> lookedUp_{};
+  // These three change under the mutex. Most lookups and opens only read them.
+  std::array<std::atomic<uint32_t>, kSlots> unconfirmedCounts_{};    // by caller
+  std::array<std::atomic<Clock::time_point>, kSlots> recalledAt_{};  // by directory
+  std::atomic<size_t> count_{0};                                     // the weights of the leases
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::unordered_map<InodeId, std::vector<Held>> leases_;  // by directory
-  size_t count_ = 0;                                       // their weights
-  std::array<Clock::time_point, kSlots> recalledAt_{};     // by directory
   std::unordered_map<int, LeasePtr> unconfirmed_;          // by caller
   std::vector<Waiter> waiters_;                            // one per recall or request in flight
   bool stopping_ = false;

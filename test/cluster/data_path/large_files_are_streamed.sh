@@ -33,7 +33,9 @@ def local():
         for _ in range(2):
             file.seek(0)
             assert b"".join(iter(lambda: file.read(MIB), b"")) == data
-    assert is_streamed("one/large")
+    assert not is_streamed("one/large"), "a local file uses the page cache from its second pass on"
+    make("one/other")
+    assert is_streamed("one/other")
 
     make("one/changed")
     with open("a/one/changed", "rb") as file:
@@ -49,13 +51,13 @@ def local():
         with open("b/one/mapped", "r+b") as other:
             os.pwrite(other.fileno(), b"new", 9 * MIB)
         assert mapping[9 * MIB:9 * MIB + 3] == b"new"
-    assert is_streamed("one/large")
+    assert is_streamed("one/other")
 
     make("two/large")
-    with open("a/one/large", "rb", buffering=0) as file:
+    with open("a/one/other", "rb", buffering=0) as file:
         assert b"".join(file.read(4096) for _ in range(100)) == data[:409600]
     make("one/next")
-    assert not is_streamed("one/large") and not is_streamed("one/next") and is_streamed("two/large")
+    assert not is_streamed("one/other") and not is_streamed("one/next") and is_streamed("two/large")
 
 def remote():
     with open("a/two/large", "rb") as file:
@@ -94,6 +96,8 @@ body() {
   until_true 60 caching a
   until_true 60 reads_locally
   ways 'local()'
+  change_options stream=local "$WORK/a"
+  ways 'open("a/two/large", "rb").read(); assert is_streamed("two/large")'
   change_options stream=none "$WORK/a"
   ways 'assert not is_streamed("two/large")'
 

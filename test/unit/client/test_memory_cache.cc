@@ -28,6 +28,8 @@ struct CacheUser {
   static constexpr uint64_t kShardedBytes = 3 * kGiB;  // a limit with three shards
   std::shared_ptr<MemoryCache> cache = std::make_shared<MemoryCache>();
 
+  MemoryCache::Stay stay = MemoryCache::Stay::kLasting;
+
   CacheUser() { cache->setLimit(kLimitBytes); }
 
   DataSet dataSet(uint64_t bytes) const {
@@ -45,7 +47,7 @@ struct CacheUser {
     for (const FileRange gap : gaps) {
       missed += gap.lengthBytes;
       for (uint64_t at = gap.offsetBytes; at < gap.endBytes();) {
-        const auto block = cache->reserve(file, {at, std::min(kMiB, gap.endBytes() - at)});
+        const auto block = cache->reserve(file, {at, std::min(kMiB, gap.endBytes() - at)}, stay);
         if (!block) break;
         if (fill >= 0) std::memset(block->memory.get(), fill, block->range.lengthBytes);
         cache->insert(file, *block);
@@ -108,6 +110,23 @@ uint64_t committedBytes() {
 }
 
 }  // namespace
+
+TEST_CASE("data with a brief stay neither grows the cache nor displaces other data") {
+  CacheUser user;
+  const auto kept = user.dataSet(256 * kMiB), passing = user.dataSet(2 * kGiB);
+  user.epoch(kept);
+  const uint64_t usedBytes = user.cache->usedBytes();
+  user.stay = MemoryCache::Stay::kBrief;
+  user.read(*passing.front(), {0, kMiB});
+  const auto unread = user.find(*passing.front(), {0, kMiB});
+  CHECK(user.epoch(passing) <= 1);
+  CHECK(user.cache->usedBytes() - usedBytes < 48 * kMiB);
+  CHECK(user.read(*passing.back(), {0, CacheUser::kFileBytes}) == 0);
+  CHECK(user.read(*passing.front(), {0, kMiB}) == 0);
+  CHECK(user.epoch(kept) == 100);
+  user.cache->setLimit(0);
+  CHECK(user.cache->usedBytes() < 2 * Segment::kBytes);  // only the pinned one
+}
 
 TEST_CASE("the memory cache returns the cached parts of a range and the gaps") {
   const CacheUser user;

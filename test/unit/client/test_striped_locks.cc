@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/base/buffer_pool.h"
+#include "client/base/strand.h"
 #include "client/base/striped_mutex.h"
 #include "client/cache/coherence.h"
 
@@ -34,6 +35,52 @@ TEST_CASE("a writer excludes the readers of all stripes", "[client]") {
   for (auto& thread : threads) thread.join();
   CHECK(torn == 0);
   CHECK(first == kThreads * kRounds);
+}
+
+TEST_CASE("a strand runs every step, one at a time and in each thread's order", "[client]") {
+  constexpr int kThreads = 20, kRounds = 500;
+  Strand strand;
+  std::vector<int> next(kThreads);
+  int steps = 0, misplaced = 0;
+  std::atomic<int> followUps{0};
+  std::vector<std::thread> threads;
+  threads.reserve(kThreads);
+  for (int thread = 0; thread < kThreads; ++thread) {
+    threads.emplace_back([&, thread] {
+      for (int round = 0; round < kRounds; ++round) {
+        strand.post([&, thread, round](Strand::FollowUps& later) {
+          ++steps;
+          misplaced += next[thread]++ != round ? 1 : 0;
+          later.emplace_back([&] { ++followUps; });
+        });
+      }
+    });
+  }
+  for (auto& thread : threads) thread.join();
+  CHECK(steps == kThreads * kRounds);
+  CHECK(followUps == steps);
+  CHECK(misplaced == 0);
+}
+
+TEST_CASE("a busy strand makes no caller wait, and drops surplus hints", "[client]") {
+  Strand strand;
+  size_t hints = 0;
+  strand.post([&](auto&) {
+    std::thread([&] {
+      for (size_t i = 0; i < 2 * Strand::kBacklogMax; ++i) strand.postHint([&](auto&) { ++hints; });
+    }).join();
+    CHECK(hints == 0);
+  });
+  CHECK(hints == Strand::kBacklogMax - 1);
+}
+
+TEST_CASE("a step that is left to a strand runs before the next one", "[client]") {
+  Strand strand;
+  std::vector<int> order;
+  strand.leave([&](auto&) { order.push_back(1); });
+  CHECK(order.empty());
+  strand.post([&](auto&) { order.push_back(2); });
+  CHECK(order == std::vector{1, 2});
 }
 
 TEST_CASE("forbidding caching waits for the replies that allow it", "[client]") {

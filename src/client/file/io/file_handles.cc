@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/cache/handle_view.h"
 #include "client/cache/open_view.h"
 #include "client/cache/report_view.h"
 #include "client/cache/write_view.h"
@@ -14,7 +15,10 @@ void FileHandles::open(InodePtr inode, bool writing, Answer<Done> answer) {
 }
 
 Task<> FileHandles::runOpen(InodePtr inode, bool writing, Answer<Done> answer) {
-  if (auto* dirops = io_.mds.asyncDirops()) dirops->hurry(inode->id);
+  // Most readers have no release to wait for, and must not meet at the locks of the queue.
+  AsyncDirops* dirops = io_.mds.asyncDirops();
+  if (dirops != nullptr && (writing || !HandleView(*inode).isClosedAtMds()))
+    dirops->hurry(inode->id);
   if (writing) io_.writeBack.prepare(inode->id.birthMdt());
   io_.inodes.addHandle(inode, writing);
   Access access;
