@@ -25,6 +25,7 @@ typedef struct trainfs_volume trainfs_volume;
 typedef struct trainfs_file trainfs_file;
 typedef struct trainfs_dir trainfs_dir;
 typedef struct trainfs_batch trainfs_batch;
+typedef struct trainfs_buffer trainfs_buffer;
 
 /* ---- Volumes ---- */
 
@@ -207,6 +208,30 @@ int trainfs_batch_start(trainfs_volume* volume, struct trainfs_read* reads, size
 int trainfs_batch_wait(trainfs_batch* batch, int timeout_ms);
 /* Cancels the reads that have not finished. The library does not touch the buffers afterwards. */
 int trainfs_batch_free(trainfs_batch* batch);
+
+/* ---- Shared buffers ---- */
+
+/* These work on ordinary descriptors, and need neither a volume nor a key. A trainfs mount receives
+ * into the buffer, or sends from it, past the page cache. On any other file system, and in the
+ * child of a fork(), they call pread(2) and pwrite(2). A child shares the memory with its parent.
+ */
+
+/* The memory is page-aligned and zeroed, and is allocated at once. Reuse it. */
+int trainfs_buffer_create(size_t size, trainfs_buffer** buffer);
+void* trainfs_buffer_data(trainfs_buffer* buffer);
+int trainfs_buffer_free(trainfs_buffer* buffer);
+
+struct trainfs_range {
+  uint64_t offset, length; /* in the file */
+  uint64_t buffer_offset;
+  int64_t result; /* out: `length`, less at the end of the file, or a negative errno */
+};
+/* The ranges run concurrently, unless they overlap. Returns 0, or the first negative result. Any
+ * part of a range that has failed may have been transferred. EINVAL: a range lies outside the
+ * buffer, and nothing was done. Threads can use different parts of one buffer at the same time. */
+int trainfs_buffer_read(trainfs_buffer* buffer, int fd, struct trainfs_range* ranges, size_t count);
+int trainfs_buffer_write(trainfs_buffer* buffer, int fd, struct trainfs_range* ranges,
+                         size_t count);
 
 /* NOLINTEND(readability-identifier-naming) */
 

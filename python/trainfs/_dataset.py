@@ -158,6 +158,9 @@ class ShardedDataset(Dataset):
         """Takes no lock, which a forked worker could inherit in the locked state. Two threads may open one shard."""
         if (shard := self._open.get(number)) is not None:
             return shard
+        if isinstance(self._storage, MountStorage):
+            with contextlib.suppress(OSError):  # It looks at other shards, whose reads report their own errors.
+                self._storage.expect_dataset(self.total_bytes)
         shard = self._open.setdefault(number, self._open_shard(number))
         _charge_files(self._open, number, shard.files_max)
         shard.is_shuffled = self._has_windows

@@ -14,12 +14,14 @@ import subprocess
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Protocol
 
+from ._shared_reads import LocalFile, SharedReads
 from ._urls import SCHEME, split_url
 from .volume import Volume
 
 # POSIX_FADV_WILLNEED reads no more than the mount's read-ahead size. The small steps get what the large ones have left.
 _ADVICE_STEPS = (1 << 20, 128 << 10)
 _LARGE_BYTES, _RANGES_IN_FLIGHT = 32 << 10, 16  # for smaller ranges, advice would double the cost of a cached read
+_STREAMED_BYTES_MIN = 1 << 20  # only a tiny stream_after makes a mount stream smaller files
 _RELEASED = "released=1"  # a line of the layout
 
 
@@ -93,23 +95,51 @@ class VolumeStorage:
         return found
 
 
-class _LocalFile(io.FileIO):
-    def __del__(self) -> None:
-        self.close()  # without a ResourceWarning
-
-
 class MountStorage:
+    def __init__(self) -> None:
+        self._shared = SharedReads()
+        self._last_file_bytes = _STREAMED_BYTES_MIN
+
     def read_files(self, paths: Sequence[str]) -> list[bytes]:
-        return [self.open(path).readall() for path in paths]
+        return [self._read_file(path) for path in paths]
+
+    def _read_file(self, path: str) -> bytes:
+        """Among small files, no system call is spent on asking whether the mount streams them."""
+        file, shared = LocalFile(path), None
+        if self._last_file_bytes >= _STREAMED_BYTES_MIN or self._shared.is_forced:
+            size = os.fstat(file.fileno()).st_size
+            if size >= _LARGE_BYTES and self._shared.accepts(file):
+                shared = self._shared.read([(file, 0, size)])
+        data = shared[0] if shared else file.readall()
+        self._last_file_bytes = len(data)
+        return data
+
+    def expect_dataset(self, total_bytes: int) -> None:
+        """The mount cannot tell, because a dataset opens its shards before it reads much, and in each worker."""
+        self._shared.dataset_bytes = total_bytes
 
     def open(self, path: str) -> Any:
-        return _LocalFile(path)
+        """Small reads and read-ahead need the page cache, which a mount grants to the second handle of a file."""
+        file = LocalFile(path)
+        if os.fstat(file.fileno()).st_size < _STREAMED_BYTES_MIN:
+            return file
+        file.renew_offer()
+        return LocalFile(path) if file.offer and file.offer.is_streamed and file.offer.stream_after else file
 
     def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]:
-        is_large = len(ranges) > 1 and any(length >= _LARGE_BYTES for _, _, length in ranges[:_RANGES_IN_FLIGHT])
+        is_large = any(length >= _LARGE_BYTES for _, _, length in ranges[:_RANGES_IN_FLIGHT])
+        if is_large or self._shared.is_forced:
+            shared = set(filter(self._shared.accepts, {file for file, _, _ in ranges}))
+            if shared and (contents := self._shared.read([each for each in ranges if each[0] in shared])):
+                first = iter(contents)
+                second = iter(self._read_plainly([each for each in ranges if each[0] not in shared], is_large))
+                return [next(first if file in shared else second) for file, _, _ in ranges]
+        return self._read_plainly(ranges, is_large)
+
+    def _read_plainly(self, ranges: Sequence[tuple[Any, int, int]], is_large: bool) -> list[bytes]:
         return [
             data if len(data := os.pread(file.fileno(), length, offset)) == length else self._rest(file, offset, length)
-            for file, offset, length in (self._announced(ranges) if is_large else ranges)
+            for file, offset, length in (self._announced(ranges) if is_large and len(ranges) > 1 else ranges)
         ]
 
     @staticmethod
@@ -136,6 +166,7 @@ class MountStorage:
             return None
 
     def read_ahead(self, file: Any, offset: int, length: int) -> None:
+        file.is_read_ahead = True
         with contextlib.suppress(OSError):
             for step in _ADVICE_STEPS:
                 for at in range(offset, offset + length, step):

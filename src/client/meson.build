@@ -27,7 +27,7 @@ client_disk_cache_lib = static_library('client_disk_cache',
 subdir('activity')
 subdir('heat')
 client_core_sources = []
-foreach folder : ['mds', 'dirops', 'cache', 'file', 'loss', 'prefetch', 'ops', 'move', 'restart']
+foreach folder : ['mds', 'dirops', 'cache', 'file', 'loss', 'prefetch', 'ops', 'shared_buffers', 'move', 'restart']
   subdir(folder)
 endforeach
 

@@ -61,6 +61,12 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
         statistics.memoryCacheBytes);
   gauge("trainfs_client_memory_cache_limit_bytes", "Limit of the memory cache.",
         statistics.memoryCacheLimitBytes);
+  gauge("trainfs_client_shared_buffer_bytes", "Memory that programs share with the client.",
+        statistics.sharedBufferBytes);
+  counter("trainfs_client_shared_buffer_read_bytes_total", "Bytes read into shared buffers.",
+          statistics.sharedReadBytes);
+  counter("trainfs_client_shared_buffer_written_bytes_total", "Bytes written from shared buffers.",
+          statistics.sharedWrittenBytes);
   counter("trainfs_client_mds_connections_total", "MDS sessions opened or resumed.",
           statistics.mdsConnections);
   counter("trainfs_client_recalls_total", "Recalls of cached state received from the MDS.",

@@ -113,6 +113,9 @@ std::string Handover::drain() {
 }
 
 void Handover::leave(const Channel& supervisor) {
+  // The callers of reads into shared buffers repeat them, and need not wait for this exit then.
+  for (const auto& weak : mount_.inFlight().all())
+    if (const auto request = weak.lock(); request && request->hasLentMemory()) request->giveUp();
   // The successor repeats the rest, but each of them can leave a lookup counted twice.
   RequestJournal& journal = mount_.journal();
   waitUntil(Clock::now() + kLastReplies, [&] {

@@ -24,6 +24,7 @@ void inheritFile(FuseMount& mount, Takeover& takeover, HandleTable::Entry& entry
       takeover.inheritHandle(record.inode, record.openFlags, record.lossMark, record.grant));
   KernelHandle& handle = *entry.file;
   handle.file.appendOnly = record.appendOnly;
+  handle.openFlags = record.openFlags;
   handle.cached = record.cached;
   handle.streamed = record.streamed;
   handle.retained = record.retained;
@@ -95,6 +96,7 @@ void inheritOptions(const RecordFile& records, MountOptions& options) {
     options.readOnly = options.hasReadOnlyKey;
     options.kernelOptions.clear();
     options.jobVariables.clear();
+    options.sharedBuffers = MountOptions().sharedBuffers;
     const bool passthrough = options.passthrough;
     if (auto wrong = parseOptionList(list, true, options); !wrong.empty())
       throw std::runtime_error("the options of the last remount: " + wrong);

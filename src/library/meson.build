@@ -1,4 +1,5 @@
 library_base_lib = static_library('library_base', 'base/options.cc', 'base/process.cc', 'base/loop.cc',
+  'base/shared_buffer.cc',
   dependencies: [base, dependency('threads')])
 library_base_dep = declare_dependency(link_with: library_base_lib,
   dependencies: [client_options_dep, dependency('threads')])
@@ -8,6 +9,7 @@ library_lib = static_library('library',
   'ops/attributes.cc', 'ops/call.cc', 'ops/files.cc', 'ops/listing.cc', 'ops/names.cc', 'ops/paths.cc',
   'ops/placement.cc', 'ops/session.cc',
   'ops/batch.cc', 'api/attribute_api.cc', 'api/file_api.cc', 'api/handles.cc', 'api/name_api.cc', 'api/volume_api.cc',
+  'api/buffer_api.cc',
   'agent/bucket_call.cc', 'agent/capnp_json.cc', 'agent/fill_batch.cc', 'agent/inode_api.cc',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
   dependencies: [client_core_dep, library_base_dep, dependencies['nlohmann_json']])

@@ -11,6 +11,7 @@ fuzz_targets = {
   'frame_reader': oss_core,
   'reply': client_data_dep,
   'write_buffer': client_data_dep,
+  'shared_batch': fuse_support_dep,
   'disk_cache': client_core_dep,
   'layout_record': striping,
   'layout_text': striping,

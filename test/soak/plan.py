@@ -4,6 +4,7 @@ import random
 
 from . import (  # noqa: F401 (kinds)
     backup_actions,
+    checkpoint_actions,
     dataset_actions,
     disk_faults,
     home_actions,

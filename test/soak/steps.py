@@ -102,6 +102,16 @@ class Pread(TreeStep):
     arguments = "handle", "length", "offset"
 
 
+class SharedPwrite(TreeStep):
+    weight = 8
+    arguments = "handle", "tag", "length", "offset"
+
+
+class SharedPread(TreeStep):
+    weight = 8
+    arguments = "handle", "length", "offset"
+
+
 class Write(TreeStep):
     weight = 5
     arguments = "handle", "tag", "length"
@@ -307,11 +317,18 @@ class ReadShard(DatasetStep):
 
 class ReadSample(DatasetStep):
     weight = 30
+    call = "pread"
 
     def calls(self, pick):
         handle = pick.handle()
         reopen = [("open", handle, pick.choice(SHARDS + LOGS), os.O_RDONLY, 0)] * (pick.random.random() < 0.3)
-        return [*reopen, ("pread", handle, pick.length(), pick.random.randrange(SHARD_BYTES))]
+        return [*reopen, (self.call, handle, pick.length(), pick.random.randrange(SHARD_BYTES))]
+
+
+class ReadSharedSample(DatasetStep):
+    weight = 8
+    call = "shared_pread"
+    calls = ReadSample.calls
 
 
 class RewriteShard(DatasetStep):

@@ -37,7 +37,7 @@ def difference(wanted, found):
 
 
 def is_short_write(call, wanted, found):
-    is_write = call[0] in ("write", "pwrite", "write_file", "copy")
+    is_write = call[0] in ("write", "pwrite", "shared_pwrite", "write_file", "copy")
     # `write` returns its length together with the file position.
     return is_write and type(found) is type(wanted) and not isinstance(found, Refused) and found < wanted
 

@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import fcntl
+import functools
 import os
 import stat
 
@@ -21,6 +22,17 @@ def content(tag, length):
     return RECORDS[: length + RECORD_BYTES].replace(b"#######", b"%07d" % (tag % 10**7))[:length]
 
 
+@functools.cache
+def shared_buffer(_view_class):
+    """A buffer must belong to the user who calls."""
+    return trainfs.SharedBuffer(WRITE_BYTES_MAX)
+
+
+def halves(offset, length):
+    """Two ranges, of which the second in the file is the first in the buffer."""
+    return [(offset, length // 2, length - length // 2), (offset + length // 2, length - length // 2, 0)]
+
+
 class MountView(View):
     content = staticmethod(content)
     fork = staticmethod(machine.fork_and_wait)
@@ -34,6 +46,16 @@ class MountView(View):
     def update(self, path, tag, length, offset):
         with open(path, "r+b", buffering=0) as file:
             return os.pwrite(file.fileno(), content(tag, length), offset)
+
+    def shared_pread(self, slot, length, offset):
+        buffer, ranges = shared_buffer(type(self)), halves(offset, length)
+        counts = buffer.read(self.handles[slot], ranges)
+        return b"".join(buffer.memory[at : at + count] for (_, _, at), count in zip(ranges, counts, strict=True))
+
+    def shared_pwrite(self, slot, tag, length, offset):
+        buffer, data = shared_buffer(type(self)), content(tag, length)
+        buffer.memory[:length] = data[length // 2 :] + data[: length // 2]
+        return sum(buffer.write(self.handles[slot], halves(offset, length)))
 
     def scan(self, path):
         """Returns how many MiB of the file are zeros."""

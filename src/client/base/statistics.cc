@@ -40,6 +40,9 @@ std::string Statistics::text() const {
   appendCounter(text, "memory_cache.limit_bytes", memoryCacheLimitBytes);
   appendCounter(text, "memory_cache.hit_bytes", memoryCacheHitBytes);
   appendCounter(text, "memory_cache.reclaimed_bytes", memoryCacheReclaimedBytes);
+  appendCounter(text, "shared_buffers.bytes", sharedBufferBytes);
+  appendCounter(text, "shared_buffers.read_bytes", sharedReadBytes);
+  appendCounter(text, "shared_buffers.written_bytes", sharedWrittenBytes);
   appendCounter(text, "mds.resent", mdsResent);
   appendCounter(text, "mds.connections", mdsConnections);
   appendCounter(text, "mds.recalls", recalls);

@@ -117,6 +117,8 @@ struct Statistics {
   std::atomic<uint64_t> bytesNodeLocal{0}, bytesRackLocal{0}, bytesRemote{0};
   std::atomic<uint64_t> memoryCacheBytes{0}, memoryCacheLimitBytes{0};  // at present
   std::atomic<uint64_t> memoryCacheHitBytes{0}, memoryCacheReclaimedBytes{0};
+  std::atomic<uint64_t> sharedBufferBytes{0};  // that are mapped at present
+  std::atomic<uint64_t> sharedReadBytes{0}, sharedWrittenBytes{0};
   OstUsage byOst;
 
   Timer& of(RequestKind kind) { return requests[static_cast<size_t>(kind)]; }

@@ -195,14 +195,15 @@ void DiskCache::lookedUp(const ReadPtr& read, const BlocksPtr& blocks, End how) 
   auto& store = *blocks->store;
   const bool stores = blocks->loaded.repairs ||
                       store.shards().mayAdmit(missing.lengthBytes, store.reuse().evictBefore());
-  const bool aligned = blocks->range == FileRange{read->offset, read->bytes};
-  if (missing != blocks->range || (stores && !aligned)) {
+  const bool inPlace = blocks->range == FileRange{read->offset, read->bytes} &&
+                       !(read->transfer && read->transfer->isShared());
+  if (missing != blocks->range || (stores && !inPlace)) {
     blocks->charge = charge(blocks->range.lengthBytes);
     if (blocks->charge) return fetchMissing(read, blocks, stores);
   }
   counters_->missBytes += read->bytes;
   blocks->buffer.reset();
-  if (stores && aligned) return fetchInPlace(read, blocks);
+  if (stores && inPlace) return fetchInPlace(read, blocks);
   bypass(read);
 }
 

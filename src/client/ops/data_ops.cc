@@ -95,7 +95,10 @@ Task<std::optional<Result<ReadAhead::Parts>>> readReleased(const CallPtr& call,
                                                            const InodePtr& inode,
                                                            const ReadRequest& request) {
   auto& earlyReads = call->client().files().earlyReads();
-  const auto plan = earlyReads.plan(*inode, {request.offsetBytes, request.buffer.size()});
+  // The later check takes its checksum from the buffer, which a program could change.
+  const bool isShared = request.transfer && request.transfer->isShared();
+  const FileRange range{request.offsetBytes, request.buffer.size()};
+  const auto plan = isShared ? EarlyReadPlan{} : earlyReads.plan(*inode, range);
   std::optional<uint64_t> missing = plan.missingOffsetBytes;
   if (plan.arrived) {
     const auto parts = co_await awaitInsideCallback<Result<ReadAhead::Parts>>([&](auto done) {

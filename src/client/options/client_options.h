@@ -60,10 +60,11 @@ struct ClientOptions {
   IoBackend ioBackend = IoBackend::kAuto;
   uint32_t readaheadKib = 4096;
   MemoryCacheSize memoryCache;
-  uint64_t streamMinBytes = 0;  // smaller remote files use the page cache; 0: see Streaming
+  MemoryCacheSize sharedBuffers{.value = 10};  // for each user
+  uint64_t streamMinBytes = 0;    // smaller remote files use the page cache; 0: see Streaming
   uint64_t streamAfterBytes = 0;  // of large files in the page cache; 0: by the memory's size
-  std::string cacheDirectory;   // of the disk cache; empty: there is none
-  uint64_t cacheBytes = 0;      // its size; 0: most of its disk
+  std::string cacheDirectory;     // of the disk cache; empty: there is none
+  uint64_t cacheBytes = 0;        // its size; 0: most of its disk
 };
 
 }  // namespace trainfs::client

@@ -69,21 +69,26 @@ std::string cacheSize(uint64_t bytes) {
   return fits ? "" : "a size from 16M to 1P, such as 500G";
 }
 
-constexpr Option::Value kMemoryCache{
+// Older clients do not know all of these options, so some are listed only if they were changed.
+template <MemoryCacheSize O::* kField, bool kShowsDefault>
+constexpr Option::Value kMemorySize{
     [](std::string_view text, O& to) -> std::string {
       const bool isPercent = text.ends_with('%');
       const auto size =
           isPercent ? parseUnsigned(text.substr(0, text.size() - 1)) : parseSize(text);
       if (!size || (isPercent ? *size > 100 : *size != 0 && *size < uint64_t{64} << 20))
         return "a size of at least 64M, a percentage up to 100%, or 0";
-      to.memoryCache = {*size, isPercent};
+      to.*kField = {*size, isPercent};
       return {};
     },
     [](const Option& option, const O& from) {
-      const auto [size, isPercent] = from.memoryCache;
+      const auto [size, isPercent] = from.*kField;
+      const MemoryCacheSize usual = O().*kField;
+      if (!kShowsDefault && size == usual.value && isPercent == usual.isPercent)
+        return std::string();
       return withValue(option, std::to_string(size) + (isPercent ? "%" : ""));
     },
-    copyField<&O::memoryCache>};
+    copyField<kField>};
 
 constexpr Option::Value kJobVariables{
     [](std::string_view text, O& to) -> std::string {
@@ -231,10 +236,14 @@ constexpr auto kOptions = std::to_array<Option>({
      .flags = kRemount | kLibrary | kVolume, .argument = "N",
      .help = "read-ahead per stripe, in KiB; from 4096 on it grows to fit the network (default: "
              "4096; 0 disables it)"},
-    {.name = "memory_cache", .value = kMemoryCache,
+    {.name = "memory_cache", .value = kMemorySize<&O::memoryCache, true>,
      .flags = kRemount | kLibrary | kVolume, .argument = "SIZE|N%",
      .help = "memory for caching large files; the kernel reclaims it when it is needed (default: "
              "50%; 0 disables it)"},
+    {.name = "shared_buffers", .value = kMemorySize<&O::sharedBuffers, false>,
+     .flags = kRemount | kVolume, .argument = "SIZE|N%",
+     .help = "memory that each user may share with the client, for reads and writes without a "
+             "copy (default: 10%; 0 disables them)"},
     {.name = "log_level", .value = kText<&O::logLevel, logLevel>,
      .flags = kRemount | kVolume, .argument = "LEVEL",
      .help = "trace, debug, info (default), warning, error or off"},

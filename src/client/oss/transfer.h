@@ -13,9 +13,13 @@ namespace trainfs::client {
 
 class Transfer : public std::enable_shared_from_this<Transfer> {
  public:
-  Transfer(BufferPool::Buffer buffer, Places::Place place)
-      : buffer_(std::move(buffer)), place_(std::move(place)) {}
+  // A program can change its memory at any time, so no cache may be filled from there.
+  enum class Owner : uint8_t { kClient, kProgram };
 
+  Transfer(BufferPool::Buffer buffer, Places::Place place, Owner owner = Owner::kClient)
+      : buffer_(std::move(buffer)), place_(std::move(place)), owner_(owner) {}
+
+  bool isShared() const { return owner_ == Owner::kProgram; }
   std::byte* memory() { return buffer_.get(); }
   // OSTs are to be asked now. False: nobody waits for it any more, and the memory is gone.
   bool begin() {
@@ -51,6 +55,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 
   BufferPool::Buffer buffer_;
   Places::Place place_;
+  const Owner owner_;
   std::atomic<State> state_{State::kWaiting};
   std::atomic<bool> unwanted_{false};
 };

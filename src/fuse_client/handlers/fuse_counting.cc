@@ -146,6 +146,10 @@ Beginning requestBeginning() {
   return beginning;
 }
 
+void countRequestAs(RequestKind kind) {
+  beginning.kind = kind;
+}
+
 RequestCharge takeRequestCharge() {
   return currentCharge != nullptr ? std::move(*currentCharge) : RequestCharge{};
 }

@@ -18,6 +18,8 @@ struct Beginning {
   fuse_ino_t node = 0;  // as the kernel numbers it; of names, the directory
 };
 Beginning requestBeginning();
+// For an ioctl that reads or writes, before Request::begin().
+void countRequestAs(RequestKind kind);
 
 // To whom a request is charged, and for what.
 struct RequestCharge {

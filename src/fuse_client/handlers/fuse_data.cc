@@ -30,19 +30,6 @@ Places& placesInRing(uint32_t depth) {
   return *places;
 }
 
-// A transfer slot. Null: there is none, and the request has been refused.
-Places::Place placeFor(Request& request) {
-  auto& mount = request.mount();
-  auto place = mount.transfers().take();
-  if (place && fuse_req_is_uring(request.raw())) {
-    auto inRing = placesInRing(mount.kernelFeatures().uringQueueDepth).take();
-    if (!inRing) place.reset();
-    request.keep(std::move(inRing));
-  }
-  if (!place) request.error(ENOBUFS);
-  return place;
-}
-
 // The kernel names the lock owner in all requests that bypass the page cache.
 bool usesPageCache(const fuse_file_info& file) {
   return file.lock_owner == 0;
@@ -158,7 +145,7 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   auto& handle = *found;
   const FileRange range{static_cast<uint64_t>(offset), std::min<size_t>(size, kRequestBytesMax)};
   const bool fills = usesPageCache(*file);
-  auto place = placeFor(*request);
+  auto place = takeTransferSlot(*request);
   if (!place) return;
   PageUse::Held fill;
   if (fills) {
@@ -245,7 +232,7 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
     return ops::write(request, handle.file, {range.offsetBytes, data, *mode},
                       [request](Result<size_t> written) { replyToWrite(*request, written); });
   }
-  auto place = placeFor(*request);
+  auto place = takeTransferSlot(*request);
   if (!place) return;
   auto transfer = std::make_shared<Transfer>(keep(*request, data, mode->writer.mayBeHeldBack),
                                              std::move(place));
@@ -260,6 +247,18 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
 }
 
 }  // namespace
+
+Places::Place takeTransferSlot(Request& request) {
+  auto& mount = request.mount();
+  auto place = mount.transfers().take();
+  if (place && fuse_req_is_uring(request.raw())) {
+    auto inRing = placesInRing(mount.kernelFeatures().uringQueueDepth).take();
+    if (!inRing) place.reset();
+    request.keep(std::move(inRing));
+  }
+  if (!place) request.error(ENOBUFS);
+  return place;
+}
 
 void addDataOps(fuse_lowlevel_ops& ops) {
   ops.read = read;

@@ -82,6 +82,7 @@ void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_fil
   auto& client = request->client();
   const auto inode = opened.inode;
   auto handle = std::make_unique<KernelHandle>(std::move(opened));
+  handle->openFlags = file.flags;
   if (handle->dirtiesPages()) handle->opener = request->chargedCaller();
   bool first = false;
   handle->pages = mount.invalidator().pages().open(inode->id, first);

@@ -166,6 +166,13 @@ void relayBucketCall(fuse_req_t req, const fuse_file_info* file, const void* in)
 
 void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info* file,
            unsigned kind, const void* in, size_t inBytes, size_t outBytes) {
+  const fuse_file_info* const regular = (kind & FUSE_IOCTL_DIR) != 0 ? nullptr : file;
+  for (const auto transfer : {SharedTransfer::kRead, SharedTransfer::kWrite})
+    if (isSharedBatch(command, transfer))
+      return transferBatch(req, transfer, regular, {static_cast<const std::byte*>(in), inBytes});
+  if (command == kRegisterBuffer && inBytes == sizeof(BufferRegistration))
+    return registerBuffer(req, in);
+  if (command == kOfferReads && outBytes == sizeof(ReadOffer)) return offerReads(req, regular);
   uint32_t flags;
   // The kernel sends an int for both, whatever size their numbers name.
   if (command == FS_IOC_GETFLAGS && outBytes == sizeof flags)

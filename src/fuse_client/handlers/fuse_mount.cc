@@ -105,16 +105,21 @@ void FuseMount::follow(const MountOptions& options) {
   readOnly_ = options.readOnly;
   // With -o sync, the kernel itself adds O_DSYNC to each write.
   const bool syncs = (mountFlags(options) & (MS_SYNCHRONOUS | MS_DIRSYNC)) != 0;
+  syncsWrites_ = (mountFlags(options) & MS_SYNCHRONOUS) != 0;
   if (syncsDirectories_.exchange(syncs) != syncs)
     syncs ? suspendQueueing(client_) : resumeQueueing(client_);
   client_.activity().callers().setVariables(options.jobVariables);
   client_.accessTimes().setPolicy(accessTimePolicyOf(options));
   const uint64_t memoryBytes = usableMemoryBytes();
   client_.readAhead().setWindow(options.readaheadKib * kKiB, memoryBytes);
-  const auto [size, isPercent] = options.memoryCache;
-  // Under strict overcommit, no memory is spare: what the cache has, jobs cannot allocate.
+  // Under strict overcommit, no memory is spare: what the cache has, jobs cannot allocate. And
+  // a hole that a program punches into a shared buffer could end the client with SIGBUS.
   const uint64_t spareBytes = uncommittedBytes() ? 0 : memoryBytes;
-  client_.readAhead().setMemoryCache(isPercent ? spareBytes / 100 * size : size);
+  const auto bytesOf = [spareBytes](MemoryCacheSize size) {
+    return size.isPercent ? spareBytes / 100 * size.value : size.value;
+  };
+  sharedBuffers_.table.setLimit(bytesOf(options.sharedBuffers));
+  client_.readAhead().setMemoryCache(bytesOf(options.memoryCache));
   streaming_.configure(options, client_.readAhead().hasMemoryCache(), memoryBytes);
 }
 

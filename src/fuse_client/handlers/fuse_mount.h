@@ -30,6 +30,7 @@
 #include "fuse_client/move/move_jobs.h"
 #include "fuse_client/relay/relay.h"
 #include "fuse_client/restart/request_journal.h"
+#include "fuse_client/shared_buffers/shared_buffers.h"
 #include "fuse_client/throttle/restore_waits.h"
 #include "fuse_client/throttle/throttle.h"
 
@@ -80,11 +81,13 @@ class FuseMount {
   KernelFeatures& kernelFeatures() { return kernelFeatures_; }
   MoveJobs& moveJobs() { return moveJobs_; }
   Relay& relay() { return relay_; }
+  SharedBuffers& sharedBuffers() { return sharedBuffers_; }
   Throttle& throttle() { return throttle_; }
   UnmountRequests& unmountRequests() { return unmountRequests_; }
   Locking locking() const { return locking_; }
   bool isReadOnly() const { return readOnly_; }
   bool syncsDirectories() const { return syncsDirectories_; }  // -o sync or -o dirsync
+  bool syncsWrites() const { return syncsWrites_; }            // -o sync
   std::atomic<dev_t>& device() { return device_; }  // st_dev of its files; 0: not known yet
   MountControl& control() { return control_; }
   const Restart& restart() const { return restart_; }
@@ -116,10 +119,11 @@ class FuseMount {
   MoveJobs moveJobs_;
   Unsharer unsharer_{client_};
   Relay relay_;
+  SharedBuffers sharedBuffers_{client_, records_.file()};
   Throttle throttle_;
   UnmountRequests unmountRequests_{client_};
   const Locking locking_;
-  std::atomic<bool> readOnly_{false}, syncsDirectories_{false};
+  std::atomic<bool> readOnly_{false}, syncsDirectories_{false}, syncsWrites_{false};
   std::atomic<dev_t> device_{0};
   MountControl& control_;
   const Restart restart_;

@@ -5,6 +5,10 @@
 #define FUSE_USE_VERSION 318
 #include <fuse_lowlevel.h>
 
+#include <span>
+
+#include "protocol/shared_buffers.h"
+
 namespace trainfs::client {
 
 fuse_lowlevel_ops fuseOps();
@@ -34,6 +38,11 @@ void stepThroughTree(fuse_req_t req, const void* in);
 // kGetTotals and kIsCountedHere.
 void getDirectoryTotals(fuse_req_t req, fuse_ino_t node, const void* in);
 void checkCountedHere(fuse_req_t req, fuse_ino_t node, const void* in);
+// Those of protocol/shared_buffers.h. `file` is null for a directory.
+void registerBuffer(fuse_req_t req, const void* in);
+void offerReads(fuse_req_t req, const fuse_file_info* file);
+void transferBatch(fuse_req_t req, SharedTransfer transfer, const fuse_file_info* file,
+                   std::span<const std::byte> argument);
 // kRevokeWriteGrants.
 void revokeWriteGrants(fuse_req_t req, const void* in);
 // For kAllowChangesXattr. Returns an errno, or 0.

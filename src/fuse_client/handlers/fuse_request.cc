@@ -200,7 +200,7 @@ BufferPool::Buffer Request::answerBuffer() {
   if (fuse_req_get_payload(request_, &memory, &bytes, nullptr) != 0 || bytes < kRequestBytesMax)
     return mount_.buffers().takeShifted();
   BufferPool::Buffer buffer(reinterpret_cast<std::byte*>(memory), [](std::byte*) {});
-  ringMemory_ = buffer;
+  lendMemory(buffer);
   return buffer;
 }
 
@@ -211,7 +211,7 @@ void Request::giveUp() {
   if (mayChangeLeasedEntry(kind_) && client().abandonedChanges().anyMetadata() &&
       mount_.invalidator().leases().isAnyValid())
     return;
-  if (ringMemory_.expired() && !ignoresKill_) error(EINTR);
+  if (!hasLentMemory() && !ignoresKill_) error(EINTR);
 }
 
 void Request::timeOut() {
@@ -279,7 +279,7 @@ Answer<Done> Request::replyWithStatus() {
 }
 
 void Request::error(int code) {
-  if (code == EINTR && timedOut_) code = EIO;
+  if (code == EINTR && timedOut_) code = timeoutError_;
   if (!claim(code)) return;
   if (code == ESTALE && caller_ != 0) mount_.secondTries().refused(caller_);
   fuse_reply_err(request_, errorThatKeepsMounts(code));

@@ -67,8 +67,12 @@ class Request final : public CallContext,
   // own memory, which is the next request's once this one is answered. In the handler.
   BufferPool::Buffer answerBuffer();
 
-  // Answers EINTR, for a caller that is being killed; unless somebody has the ring's memory, who
-  // must answer soon then.
+  // For memory that belongs to others once the request is answered. In the handler.
+  void lendMemory(const BufferPool::Buffer& memory) { lentMemory_ = memory; }
+  bool hasLentMemory() const { return !lentMemory_.expired(); }
+
+  // Answers EINTR, for a caller that is being killed. While lent memory is in use, its user or a
+  // later call has to answer.
   void giveUp() override;
   bool hasGivenUp() const override { return answered(); }
   // The mutation has succeeded, and the kernel must learn that even if the caller is killed.
@@ -95,6 +99,7 @@ class Request final : public CallContext,
   bool readsAhead() const { return readsAhead_; }
   // As giveUp(), for a caller that lives: it gets EIO.
   void timeOut();
+  void setTimeoutError(int code) { timeoutError_ = code; }  // in the handler
   // True on a `soft` mount if it has waited too long, and an OST of its file is down.
   bool isOverdue() const;
   bool needsDownOst() const;  // for its file
@@ -182,7 +187,8 @@ class Request final : public CallContext,
   bool fills_ = false, readsAhead_ = false, isSizeCorrected_ = false;
   Places::Place place_;
   std::shared_ptr<void> pages_;
-  std::weak_ptr<std::byte> ringMemory_;
+  std::weak_ptr<std::byte> lentMemory_;
+  int timeoutError_ = EIO;
 };
 using RequestPtr = std::shared_ptr<Request>;
 

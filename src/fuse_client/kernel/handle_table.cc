@@ -53,12 +53,18 @@ uint64_t HandleTable::offer(uint64_t number) {
 }
 
 InodeId HandleTable::offered(uint64_t number, uint64_t secret) {
+  const auto file = offeredToRead(number, secret);
+  return file ? file->first.inode->id : kNoInode;
+}
+
+std::optional<std::pair<ops::FileHandle, int>> HandleTable::offeredToRead(uint64_t number,
+                                                                          uint64_t secret) {
   Shard& shard = shardOf(number);
   const std::lock_guard lock(shard.mutex);
   const auto found = shard.entries.find(number);
   if (found == shard.entries.end() || secret == 0 || found->second.cloneSecret != secret)
-    return kNoInode;
-  return found->second.file->file.inode->id;
+    return std::nullopt;
+  return std::pair(found->second.file->file, found->second.file->openFlags);
 }
 
 }  // namespace trainfs::client

@@ -8,7 +8,9 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <unordered_map>
+#include <utility>
 
 #include "client/ops/directory_reader.h"
 #include "fuse_client/kernel/kernel_handle.h"
@@ -38,6 +40,8 @@ class HandleTable {
   // Returns a secret for which offered() returns the file, until it is closed. 0: there is none.
   uint64_t offer(uint64_t number);
   InodeId offered(uint64_t number, uint64_t secret);
+  // The same file, and the flags of its open.
+  std::optional<std::pair<ops::FileHandle, int>> offeredToRead(uint64_t number, uint64_t secret);
 
   // For each entry that has a record. `update` must not call the table.
   void updateRecords(const std::function<void(const Entry&)>& update);

@@ -67,6 +67,11 @@ void PageUse::closed(bool dirtiesPages) {
   dirtiers_ -= dirtiesPages;
 }
 
+bool PageUse::mayHaveDirtyPages() {
+  std::lock_guard lock(mutex_);
+  return mayHavePages_ && dirtiers_ != 0;
+}
+
 // ---- reads ----
 
 bool PageUse::finishFill(Lock& fill, Clock::time_point now) {

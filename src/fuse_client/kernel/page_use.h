@@ -53,6 +53,7 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
   // ---- handles ----
   void opened(bool dirtiesPages, bool dropsPages);
   void closed(bool dirtiesPages);
+  bool mayHaveDirtyPages();
 
   // ---- reads ----
   // False: an invalidation has skipped the read, so it must be repeated.

@@ -76,6 +76,20 @@ std::optional<uint64_t> capabilitiesOf(int thread) {
   return std::nullopt;
 }
 
+std::optional<uint64_t> fileSizeLimitOf(int thread) {
+  constexpr std::string_view kLabel = "\nMax file size";
+  const auto limits = startOfProcFile(thread, "limits");
+  const size_t label = limits ? limits->find(kLabel) : std::string::npos;
+  if (label == std::string::npos) return std::nullopt;
+  std::string soft, hard;
+  std::istringstream(limits->substr(label + kLabel.size())) >> soft >> hard;
+  uint64_t bytes = UINT64_MAX;
+  const bool isNumber =
+      std::from_chars(soft.data(), soft.data() + soft.size(), bytes).ec == std::errc();
+  if (hard.empty() || (!isNumber && soft != "unlimited")) return std::nullopt;
+  return bytes;
+}
+
 // Signal 0 tests a guess, which is much faster than reading /proc.
 int processOf(int thread) {
   constexpr std::string_view kLabel = "\nTgid:\t";

@@ -27,6 +27,8 @@ ThreadProgress progressOf(int thread);
 bool waitsForFuseReply(int thread);
 // The bits of its effective capabilities. Nothing for a thread outside the client's PID namespace.
 std::optional<uint64_t> capabilitiesOf(int thread);
+// Its RLIMIT_FSIZE in bytes. Nothing likewise.
+std::optional<uint64_t> fileSizeLimitOf(int thread);
 
 // The ID of its process, or 0.
 int processOf(int thread);

@@ -24,6 +24,7 @@ std::string MountControl::change(const std::string& list) {
   std::erase_if(wanted.kernelOptions, [](const auto& option) { return option != "dirsync"; });
   wanted.kernelOptions.resize(wanted.kernelOptions.empty() ? 0 : 1);
   wanted.jobVariables.clear();  // a list leaves out job_var=none
+  wanted.sharedBuffers = MountOptions().sharedBuffers;  // and the default of this one
   if (auto wrong = parseOptionList(list, false, wanted); !wrong.empty()) return wrong;
   if (auto wrong = checkRemount(options_, wanted); !wrong.empty()) return wrong;
   if (wanted.readaheadKib != options_.readaheadKib)

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "protocol/restart_control.h"
+#include "protocol/shared_buffers.h"
 #include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::client {
@@ -29,6 +30,8 @@ RequestClass classOfWrite(const fuse_write_in& write) {
 // Programs probe every file that they open, for example with TCGETS.
 RequestClass classOfIoctl(const fuse_ioctl_in& call) {
   if (call.cmd == kRestartClient) return RequestClass::kRestart;
+  if (isSharedBatch(call.cmd, SharedTransfer::kWrite)) return RequestClass::kWrite;
+  if (isSharedBatch(call.cmd) || call.cmd == kRegisterBuffer) return RequestClass::kRepeatable;
   if (call.cmd == kGetTotals || call.cmd == kIsCountedHere || call.cmd == kBucketCall)
     return RequestClass::kRepeatable;
   return call.in_size == 0 ? RequestClass::kRepeatable : RequestClass::kMutation;
@@ -40,6 +43,11 @@ fuse_in_header headerOf(const RequestRecord& request) {
   fuse_in_header header{};
   std::memcpy(&header, request.bytes.data(), sizeof header);
   return header;
+}
+
+bool usesSharedBuffer(const RequestRecord& request) {
+  return headerOf(request).opcode == FUSE_IOCTL &&
+         isSharedBatch(argumentOf<fuse_ioctl_in>(request).cmd);
 }
 
 bool isWhole(const RequestRecord& request) {

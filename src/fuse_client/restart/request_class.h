@@ -19,6 +19,8 @@ enum class RequestClass : uint8_t {
 
 fuse_in_header headerOf(const RequestRecord& request);
 RequestClass classOf(const RequestRecord& request);
+// A read or write in memory that the caller shares with the client.
+bool usesSharedBuffer(const RequestRecord& request);
 bool isWhole(const RequestRecord& request);
 
 }  // namespace trainfs::client

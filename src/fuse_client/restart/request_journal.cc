@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint64_t kInterruptBit = 1;  // FUSE_INT_REQ_BIT
 constexpr int32_t kNotifyResend = 7;   // Linux 6.9, which is newer than some distributions' headers
+constexpr uint64_t kResentBit = uint64_t{1} << 63;  // FUSE_UNIQUE_RESEND
 
 template <typename Value>
 iovec partOf(Value& value) {
@@ -41,6 +42,19 @@ void invalidateAttributesOf(int device, uint64_t node) {
   } notice{{.len = sizeof notice, .error = FUSE_NOTIFY_INVAL_INODE, .unique = 0},
            {.ino = node, .off = -1, .len = 0}};
   (void)!write(device, &notice, sizeof notice);
+}
+
+// Of an ioctl, whose record may lack a part of it.
+RequestRecord withoutArgument(RequestRecord request) {
+  struct {
+    fuse_in_header header;
+    fuse_ioctl_in call;
+  } start{};
+  std::memcpy(&start, request.bytes.data(), sizeof start);
+  start.header.len = sizeof start;
+  start.call.in_size = 0;
+  std::memcpy(request.bytes.data(), &start, sizeof start);
+  return request;
 }
 
 }  // namespace
@@ -151,14 +165,17 @@ void RequestJournal::repeatInit(const std::function<void(std::span<std::byte>)>&
 
 // A predecessor can die between its reply and the removal of the record.
 std::set<uint64_t> RequestJournal::inherit(int device) {
-  std::set<uint64_t> waiting;
   for (auto& record : records_.file().take<RequestRecord>()) {
     const uint64_t request = headerOf(*record).unique;
     if (classOf(*record) == RequestClass::kNoReply || !kernelWaitsFor(device, request)) continue;
-    waiting.insert(request);
+    inherited_.insert(request);
     add(request, std::move(record));
   }
-  return waiting;
+  return inherited_;
+}
+
+bool RequestJournal::isInherited(uint64_t request) const {
+  return (request & kResentBit) != 0 || inherited_.contains(request);
 }
 
 // The caller may look at once whether its change has happened, and the kernel must not answer that
@@ -186,6 +203,9 @@ RequestJournal::Settled RequestJournal::settle(int device, const Policy& policy)
           .unique = headerOf(request).unique};
       send(device, std::array{partOf(reply), partOf(result),
                               iovec{const_cast<std::byte*>(data.data()), data.size()}});
+    } else if (usesSharedBuffer(request)) {
+      settled.toRepeat.push_back(
+          withoutArgument(request));  // Its handler only waits, and fails it.
     } else if (type == RequestClass::kMutation ||
                (!policy.repeats && type != RequestClass::kRelease)) {
       fail(device, request);

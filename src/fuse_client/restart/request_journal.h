@@ -54,6 +54,8 @@ class RequestJournal {
   };
   // Replies to those that cannot be repeated.
   Settled settle(int device, const Policy& policy);
+  // True for a request that an earlier process has received too.
+  bool isInherited(uint64_t request) const;
 
  private:
   static constexpr size_t kShards = 16, kShardSparesMax = 16;
@@ -74,6 +76,7 @@ class RequestJournal {
 
   MountRecords& records_;
   std::array<Shard, kShards> shards_;
+  std::set<uint64_t> inherited_;  // does not change once the mount serves
   Gate replies_;
   std::atomic<uint64_t> initRequest_{0};  // while it has no reply
   bool isEnabled_ = true, repeatsInit_ = false, initMatches_ = false;

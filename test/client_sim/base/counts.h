@@ -14,13 +14,14 @@ inline constexpr auto kCountNames = std::to_array<std::string_view>({
     "lookup", "stat", "list", "readlink", "getxattr", "read", "open", "create", "mkdir", "symlink",
     "link", "unlink", "rmdir", "rename", "exchange", "chmod", "chown", "truncate", "setxattr",
     "removexattr", "setstripe", "setdirstripe", "write", "fsync", "fsyncdir", "close", "child-close",
-    "unmount",
+    "unmount", "shared-read", "shared-write",
     // Faults.
     "stall", "partition", "connection-reset", "eviction", "mds-restart", "mds-failover", "ost-outage",
     "refused-write", "client-crash", "client-restart", "power-cut", "killed-caller",
     // What follows from them.
     "recall", "session-replaced", "fenced-request", "glimpse", "reordered-reply", "early-return",
     "cached-entry", "cached-attributes", "cached-page", "forget", "lock-refused", "checkpoint",
+    "shared-call-killed", "shared-call-inherited", "shared-call-repeated",
     "loss-seen", "rename-reports-loss", "change-reports-loss", "fsync-reports-loss",
     "close-reports-loss", "unmount-reports-loss", "calls", "steps"});
 // clang-format on

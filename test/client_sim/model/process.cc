@@ -12,6 +12,7 @@ namespace {
 
 using Row = Model::Row;
 constexpr const char* kUserXattr = "user.value";
+constexpr unsigned kSharedPercent = 20;  // of reads and writes, which use a shared buffer
 
 // The inode's own facts, and its names.
 Model::Scope changesOf(InodeId inode) {
@@ -289,7 +290,33 @@ Handle* Process::open(InodeId inode, int flags) {
   return handle;
 }
 
+void Process::readShared(Handle& handle) {
+  const InodeId inode = vfs::inodeOf(handle);
+  Call call(*this, "shared-read", {inode});
+  std::array<SharedCell, Fact::kCells + 1> cells;
+  for (size_t cell = 0; cell < cells.size(); ++cell)
+    cells.at(cell).offsetBytes = cell * Fact::kCellBytes;
+  if (!call.end(vfs::readShared(caller_, handle, cells))) return;
+  for (size_t cell = 0; cell < cells.size(); ++cell) {
+    observe(call, {inode, Fact::kReach, cell}, cells.at(cell).exists ? 1 : 0);
+    if (cell < Fact::kCells) observe(call, {inode, Fact::kCell, cell}, cells.at(cell).value);
+  }
+}
+
+// It may write the first cell too.
+void Process::writeShared(Handle& handle, size_t cell) {
+  const InodeId inode = vfs::inodeOf(handle);
+  Call call(*this, "shared-write", {inode}, std::to_string(cell));
+  std::vector<SharedCell> cells;
+  for (const size_t each : std::set{cell, chance(50) ? 0 : cell})
+    cells.push_back(
+        {each * Fact::kCellBytes, call.change({inode, Fact::kCell, each}, ++job_.lastValue).value});
+  for (size_t each = 0; each <= cell; ++each) call.change({inode, Fact::kReach, each}, 1);
+  call.end(vfs::writeShared(caller_, handle, cells), {}, Call::Return::kMaybeBuffered);
+}
+
 void Process::read(Handle& handle) {
+  if (chance(kSharedPercent)) return readShared(handle);
   const InodeId inode = vfs::inodeOf(handle);
   Call call(*this, "read", {inode});
   std::string bytes;
@@ -302,6 +329,7 @@ void Process::read(Handle& handle) {
 }
 
 void Process::write(Handle& handle, size_t cell) {
+  if (chance(kSharedPercent)) return writeShared(handle, cell);
   const InodeId inode = vfs::inodeOf(handle);
   Call call(*this, "write", {inode}, std::to_string(cell));
   const uint64_t value = call.change({inode, Fact::kCell, cell}, ++job_.lastValue).value;

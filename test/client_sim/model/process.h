@@ -58,6 +58,8 @@ class Process {
   int whileMoving(std::array<InodeId, 2> inodes, const std::function<int()>& call);
   bool isMoving(const Call& call, InodeId inode);
   void observe(const Call& call, const Fact& fact, uint64_t value);
+  void readShared(Handle& handle);
+  void writeShared(Handle& handle, size_t cell);
   void observeSize(const Call& call, InodeId inode, uint64_t sizeBytes);
   void endCreation(Call& call, Change& entry, InodeId made, int error);
   void setAttribute(Counted kind, Fact::Kind fact, uint64_t value, const SetAttrOp& op);

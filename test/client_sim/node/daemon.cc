@@ -5,6 +5,7 @@
 
 #include "client/client.h"
 #include "client/mds/mds_loop.h"
+#include "client/shared_buffers/buffer_fence.h"
 #include "client_sim/base/link.h"
 #include "client_sim/node/seams.h"
 
@@ -50,10 +51,12 @@ class LoopDaemon final : public Daemon, private MdsLoop, private Stepped {
     };
     announceClient(std::as_bytes(std::span(&client_, 1)), mount, host_);
     client_.emplace(options, DataClientOptions{});
+    fence_.emplace(*records_, client_->alarms());
     addStepped(*this);
   }
 
   Client& client() override { return *client_; }
+  BufferFence& fence() override { return *fence_; }
   Host& host() override { return host_; }
   void resetConnections() override {
     for (Link* link : std::exchange(links_, {})) link->reset();
@@ -61,6 +64,8 @@ class LoopDaemon final : public Daemon, private MdsLoop, private Stepped {
   void exit(bool closesConnections) override {
     host_.isDead = true;
     removeStepped(*this);
+    // Its receives outlast its main thread, until the last of its requests has reached an OST.
+    after(std::max(mount_.lastArrival - now(), 0ns) + 1ns, [this] { fence_.reset(); });
     if (closesConnections)
       for (Link* link : links_) link->close(0);
   }
@@ -119,6 +124,7 @@ class LoopDaemon final : public Daemon, private MdsLoop, private Stepped {
   MdsInbox* inbox_ = nullptr;  // null: the loop is about to wake up
   kj::Own<kj::PromiseFulfiller<void>> wake_;
   std::optional<Client> client_;
+  std::optional<BufferFence> fence_;
 };
 
 }  // namespace

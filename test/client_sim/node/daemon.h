@@ -5,8 +5,9 @@
 #include "client_sim/cluster/mount_facts.h"
 
 namespace trainfs::client {
+class BufferFence;
 class Client;
-}
+}  // namespace trainfs::client
 
 namespace trainfs::client_sim {
 
@@ -19,6 +20,7 @@ class Daemon {
                         Action check);
 
   virtual client::Client& client() = 0;
+  virtual client::BufferFence& fence() = 0;
   virtual Host& host() = 0;
   virtual void resetConnections() = 0;
   virtual void exit(bool closesConnections) = 0;

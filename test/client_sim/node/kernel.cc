@@ -1,6 +1,7 @@
 #include "client_sim/node/kernel.h"
 
 #include "client/invariants.h"
+#include "client/shared_buffers/buffer_fence.h"
 #include "lib/cpp/inode_state.h"
 
 namespace trainfs::client_sim {
@@ -79,10 +80,30 @@ void Kernel::mayKill(Caller& caller, const RequestPtr& request) {
     if (request->error) return;
     count("killed-caller");
     caller.isKilled = true;
-    request->giveUp();
+    if (request->usesSharedBuffer) count("shared-call-killed");
     entries.clear();  // the reply waits for their leases
-    request->finish(EINTR);
+    giveUp(request);
   });
+}
+
+// As InterruptWatch does.
+void Kernel::giveUp(const RequestPtr& request) {
+  request->giveUp();
+  if (request->lentMemory.expired()) request->finish(EINTR);
+  if (!request->error) after(200ms, daemon_->host(), [this, request] { giveUp(request); });
+}
+
+void Kernel::interruptSharedReads() {
+  for (const auto& [request, begun] : requests_)
+    if (&request->client() == &client() && !request->lentMemory.expired()) giveUp(request);
+}
+
+void Kernel::answerInherited() {
+  for (const auto& [request, begun] : requests_) {
+    if (request->error) continue;
+    count("shared-call-inherited");
+    fence().afterPredecessors([request] { request->finish(EINTR); });
+  }
 }
 
 int Kernel::change(Caller& caller, std::set<InodeId> changed, const Handler& handler) {
@@ -100,7 +121,8 @@ int Kernel::change(Caller& caller, std::set<InodeId> changed, const Handler& han
 }
 
 void Kernel::failRequests(int error) {
-  for (const auto& [request, begun] : requests_) request->finish(error);
+  for (const auto& [request, begun] : requests_)
+    if (!request->usesSharedBuffer || state == State::kGone) request->finish(error);
 }
 
 // ---- caches ----

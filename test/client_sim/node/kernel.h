@@ -35,6 +35,8 @@ class Request final : public client::CallContext, public std::enable_shared_from
   const Moment begunAt = moment();
   std::optional<int> error;
   Fiber* waiter = nullptr;
+  bool usesSharedBuffer = false;
+  std::weak_ptr<std::byte> lentMemory;  // a killed caller waits for it
 
  private:
   int processId() const override { return pid_; }
@@ -64,6 +66,7 @@ class Kernel final : public client::UpperCache {
 
   void attach(Daemon& daemon);
   client::Client& client() { return daemon_->client(); }
+  client::BufferFence& fence() { return daemon_->fence(); }
   void checkClient();
 
   // Blocks while the machine stalls or the client restarts. False: the mount is gone.
@@ -72,7 +75,10 @@ class Kernel final : public client::UpperCache {
   int request(Caller& caller, const Handler& handler);
   // Also locks the inodes, and drops their attributes. kNoInode is skipped.
   int change(Caller& caller, std::set<InodeId> changed, const Handler& handler);
+  // A successor answers the requests with shared buffers, unless the mount is gone.
   void failRequests(int error);
+  void answerInherited();
+  void interruptSharedReads();
   bool isIdle() const { return requests_.empty() && invalidations_ == 0; }
 
   // The real client empties the caches in the last quarter of its lease. A stall can skip that.
@@ -97,6 +103,7 @@ class Kernel final : public client::UpperCache {
   void invalidatePagesLater(InodeId inode) override { dropPage(inode); }
   void invalidateAcls(InodeId inode) override { dropAttributes(inode); }
   void mayKill(Caller& caller, const RequestPtr& request);
+  void giveUp(const RequestPtr& request);
 
   Host& machine_;
   const int node_;

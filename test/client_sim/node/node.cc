@@ -67,6 +67,7 @@ void Node::takeOver(bool keepsCaches) {
     handle.file = takeover.inheritHandle(handle.file.inode->id, handle.flags, handle.lossMark, 0);
   daemon_->client().start(*kernel_);
   takeover.finish({});
+  kernel_->answerInherited();
   kernel_->state = Kernel::State::kServing;
 }
 
@@ -86,6 +87,7 @@ void Node::restartClient() {
   client::Client& client = daemon_->client();
   for (int attempt = 0; attempt < 10; ++attempt) {
     flushForHandover(client);
+    kernel_->interruptSharedReads();
     resume(thisFiber(), machine, 10ms);
     suspend();
     if (!kernel_->isIdle() || !unfinishedWork(client).empty()) continue;

@@ -32,6 +32,12 @@ struct Found {
 
 inline constexpr size_t kSimulatedFileBytes = 24;
 
+// One range of a batch through a shared buffer.
+struct SharedCell {
+  uint64_t offsetBytes = 0, value = 0;
+  bool exists = false;  // after a read: the file reaches so far
+};
+
 namespace vfs {
 
 int lookup(Caller& caller, const Name& name, Found& found);  // kNoInode is a result
@@ -58,6 +64,8 @@ InodeId inodeOf(const Handle& handle);
 bool isWriting(const Handle& handle);
 int read(Caller& caller, Handle& handle, std::string& bytes);  // the whole file
 int write(Caller& caller, Handle& handle, uint64_t offsetBytes, uint64_t value);
+int readShared(Caller& caller, Handle& handle, std::span<SharedCell> cells);
+int writeShared(Caller& caller, Handle& handle, std::span<SharedCell> cells);
 int sync(Caller& caller, Handle& handle);
 int flush(Caller& caller, Handle& handle);
 void release(Caller& caller, Handle& handle);

@@ -19,7 +19,7 @@ size=1500000
 head -c $size /dev/urandom >object
 mkdir -p objects/{mdt,tokens} "$data/mdt"
 for name in cp tar map seek direct shared cached warm clone migrate touch emptied stale append overwrite store shrink \
-  grow stale-shrink allocate punch raced library batch gateway limited mdt/read mdt/write tokens/{a,b,c}.bin; do
+  grow stale-shrink allocate punch raced buffer-read buffer-write library batch gateway limited mdt/read mdt/write tokens/{a,b,c}.bin; do
   ln object "objects/$name"
 done
 head -c 1000 object >objects/mdt/small
@@ -117,6 +117,19 @@ changed grow truncate -s 2M
 changed allocate fallocate -l 2M
 changed punch fallocate -p -o 4096 -l 65536
 for key in append overwrite store shrink grow allocate punch; do downloads 1 $key; done
+
+echo "-- shared buffers"
+python3 - "$data" <<'END'
+import os, sys, trainfs
+buffer, wanted = trainfs.SharedBuffer(4 << 20), open("object", "rb").read()
+assert buffer.read(os.open(f"{sys.argv[1]}/buffer-read", os.O_RDONLY), [(0, 4 << 20, 0)]) == [len(wanted)]
+assert buffer.memory[: len(wanted)] == wanted
+END
+changed buffer-write python3 -c '
+import os, sys, trainfs
+trainfs.SharedBuffer(4096).write(os.open(sys.argv[1], os.O_WRONLY), [(5, 100, 0), (1200000, 100, 0)])'
+expect $((size + 200)) echo $(($(counter "$mnt" shared_buffers.read_bytes) + $(counter "$mnt" shared_buffers.written_bytes)))
+for key in buffer-read buffer-write; do downloads 1 $key; done
 
 echo "-- changes by a client that has missed the restore"
 stat "$data/stale" "$data/stale-shrink" >/dev/null

@@ -16,6 +16,7 @@
 #include "fuse_client/restart/request_journal.h"
 #include "lib/cpp/seed.h"
 #include "protocol/restart_control.h"
+#include "protocol/shared_buffers.h"
 
 namespace trainfs::client::restart_records_test {
 
@@ -370,6 +371,18 @@ TEST_CASE_METHOD(JournalFixture, "no mutation runs twice, and no request is left
     expected.insert({{2, -ENOMEM}, {8, -EIO}, {10, -EIO}, {16, -EIO}});
   }
   CHECK(replies() == expected);
+}
+
+TEST_CASE_METHOD(JournalFixture, "only its handler answers a batch with a shared buffer",
+                 "[restart]") {
+  for (const auto transfer : {SharedTransfer::kRead, SharedTransfer::kWrite}) {
+    const unsigned command = sharedBatchCommand(transfer, 100);
+    arrive(FUSE_IOCTL, transfer == SharedTransfer::kRead ? 2 : 4,
+           fuse_ioctl_in{.cmd = command, .in_size = _IOC_SIZE(command)}, _IOC_SIZE(command));
+  }
+  CHECK(journal.pending(RequestClass::kWrite) == std::set<uint64_t>{4});
+  CHECK(takeOver({.repeats = false}) == std::vector<uint64_t>{2, 4});
+  CHECK(replies().empty());
 }
 
 }  // namespace trainfs::client::restart_records_test

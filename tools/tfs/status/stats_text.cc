@@ -67,7 +67,8 @@ Stats Stats::since(const Stats& before) const {
   if (begun(*this) != begun(before)) return result;
   for (auto& [name, value] : result.counters) {
     bool isCount = name != "since" && name != "lock.waits" && name != "memory_cache.bytes" &&
-                   name != "memory_cache.limit_bytes" && name != "write_behind.enabled";
+                   name != "memory_cache.limit_bytes" && name != "write_behind.enabled" &&
+                   name != "shared_buffers.bytes";
     if (auto found = before.counters.find(name); isCount && found != before.counters.end())
       value -= found->second;
   }
