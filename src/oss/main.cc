@@ -42,7 +42,7 @@ struct Config {
   uint32_t workers = 0;  // 0: by the CPUs
   // Each worker takes a port. Firewalls and other servers of the node may allow for only four.
   uint32_t workersMax = 4;
-  uint32_t directWriteMibPerSecond = ObjectStoreLimits().directBytesPerSecond / kMiB;
+  std::optional<uint32_t> directWriteMibPerSecond;
   uint32_t connectionsMax = 0;
   uint32_t idleSeconds = WorkerConfig().idleTimeout.count();
   uint32_t diskTimeoutSeconds = 10;
@@ -96,8 +96,8 @@ void declare(ProgramOptions& options, Config& config) {
               "most data workers, and so data ports, that the server chooses by itself", 1,
               kOstPortsMax);
   options.add("direct-write-rate", config.directWriteMibPerSecond,
-              "large writes to replicas bypass the page cache while the disk takes this many MiB/s "
-              "(0: never)",
+              "large writes to replicas bypass the page cache only while the disk takes this many "
+              "MiB/s (0: never; default: at any rate)",
               0, 1 << 20);
   options.add("max-connections", config.connectionsMax,
               "maximum number of client connections (0: half the limit on open files)", 0, 1 << 20);
@@ -360,7 +360,8 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
     worker.spinMicroseconds = config.spinMicroseconds;
     worker.keyring = keyring;
     worker.diskThreads = config.diskTimeoutSeconds != 0;
-    worker.limits.directBytesPerSecond = config.directWriteMibPerSecond * kMiB;
+    if (config.directWriteMibPerSecond)
+      worker.limits.directBytesPerSecond = *config.directWriteMibPerSecond * kMiB;
     // A sixteenth of the descriptors for handshakes.
     worker.handshakesMax =
         std::clamp<size_t>(process.descriptorsMax() / 16 / config.workers, 8, 1024);

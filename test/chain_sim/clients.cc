@@ -20,10 +20,8 @@ uint8_t valueOfChange(uint32_t number) {
 
 }  // namespace
 
-void Clients::choose(Change& change) {
+void Clients::setValues(Change& change) {
   using enum oss::PeerOp;
-  change.first = world_.between(0, kCells - 1);
-  change.end = std::min(kCells, change.first + world_.oneOf<uint32_t>({1, 1, 2, 2, 3, kCells}));
   History::Values& values = change.values;
   if (change.op == kWrite || change.op == kPunch) {
     for (uint32_t cell = change.first; cell < change.end; ++cell)
@@ -45,17 +43,34 @@ void Clients::choose(Change& change) {
 void Clients::startChange() {
   using enum oss::PeerOp;
   if (changes_.size() >= kChangesInFlightMax) return;
+  // A stream follows each request that empties an object.
+  if (cluster_.streams && world_.chance(20))
+    return launch(cluster_.objects[world_.between(0, cluster_.objects.size() - 1)], kCut, 0, 0);
   const auto op =
       world_.chance(55) ? kWrite : world_.oneOf({kPunch, kSync, kSync, kSync, kCut, kDestroy});
   startChange(cluster_.objects[world_.between(0, cluster_.objects.size() - 1)], op);
 }
 
 void Clients::startChange(Object& object, oss::PeerOp op) {
+  const uint32_t first = world_.between(0, kCells - 1);
+  launch(object, op, first,
+         std::min(kCells, first + world_.oneOf<uint32_t>({1, 1, 2, 2, 3, kCells})));
+}
+
+// One write for each block, all at once. They reach the head in any order.
+void Clients::startStream(Object& object) {
+  for (uint32_t first = 0; first < kCells; first += 2)
+    launch(object, oss::PeerOp::kWrite, first, std::min(kCells, first + 2));
+}
+
+void Clients::launch(Object& object, oss::PeerOp op, uint32_t first, uint32_t end) {
   const auto change = changes_.emplace_back(std::make_shared<Change>());
   change->number = ++started_;
   change->object = &object;
   change->op = op;
-  choose(*change);
+  change->first = first;
+  change->end = end;
+  setValues(*change);
   world_.trace("change %u: %s object %u, cells %u to %u", change->number, nameOf(change->op),
                change->object->number, change->first, change->end);
   if (change->op <= oss::PeerOp::kPunch && world_.chance(abandonPercent))
@@ -114,6 +129,7 @@ Task<> Clients::serveChange(Server& server, ChangePtr change, uint32_t attempt, 
   if (request.op == oss::PeerOp::kWrite) {
     data.assign(request.lengthBytes, std::byte{valueOfChange(change->number)});
     request.data = data;
+    if (cluster_.streams && change->number % 4 != 0) request.flags = oss::kPeerBehind;
     request.words = {sums.data(), sumPieces(request.offsetBytes, data, sums.data())};
   }
   const bool allowed = !change->done && !change->fenced, excused = mayFail(server, object);
@@ -170,6 +186,9 @@ void Clients::reply(const ChangePtr& change, uint32_t attempt, int error) {
     if (change->fenced) world_.count(Count::kRecoveries);
     std::erase(changes_, change);
     if (!world_.faulty) return;
+    const bool emptied = destroys || (change->op == oss::PeerOp::kCut && change->first == 0);
+    if (cluster_.streams && emptied && changes_.size() < kChangesInFlightMax)
+      startStream(*change->object);
     if (world_.chance(50)) probe();
     if (world_.chance(25)) startChange();
   });

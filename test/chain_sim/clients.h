@@ -53,7 +53,9 @@ class Clients {
   };
 
   // -- clients.cc --
-  void choose(Change& change);
+  void startStream(Object& object);
+  void launch(Object& object, oss::PeerOp op, uint32_t first, uint32_t end);
+  static void setValues(Change& change);
   void poll(const ChangePtr& change, Duration pause);
   void send(const ChangePtr& change);
   void fence(Change& change);

@@ -62,6 +62,7 @@ struct Cluster {
   Duration term{};  // of leases
   uint32_t workersMax = 1;
   bool storesCursors = false;  // as from feature level 12 on
+  bool streams = false;        // clients write behind, and members bypass the page cache
   uint64_t rebuildBytesPerSecond = 0, rebuildAfterSeconds = 0;
   oss::ChainLimits chainLimits;
   oss::ObjectStoreLimits storeLimits;

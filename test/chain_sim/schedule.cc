@@ -71,6 +71,14 @@ void Schedule::configure() {
   const uint64_t roomyBytes = world_.chance(25) ? 2500 * kMiB : Disk::kRoomyBytesMax;
   // The seed decides this, so that the schedules without cursors take no further random numbers.
   cluster_.storesCursors = world_.seed % 4 == 2;
+  // Likewise. None of the rare seeds that the tests replay ends in these digits.
+  const uint64_t digit = world_.seed % 10;
+  cluster_.streams = digit == 1 || digit == 2 || digit == 9;
+  if (cluster_.streams) {
+    cluster_.storeLimits.streamedWriteBytesLeast = kBorders[1];
+    cluster_.storeLimits.cachedBytes = 0;
+    cluster_.storeLimits.directAlignmentBytes = 1;  // addresses must not affect a schedule
+  }
   if (cluster_.storesCursors) {
     cluster_.chainLimits.cursorEvery = world_.oneOf<milliseconds>({0ms, 0ms, 0ms, 100ms});
     cluster_.chainLimits.resyncingPerChain = world_.oneOf<uint32_t>({1, 1, 1, 2, 16});

@@ -11,6 +11,35 @@ namespace {
 
 Server* currentServer = nullptr;
 
+// A direct write is no more durable than another. It may fail after any part of its data.
+class DirectDisk final : public oss::DiskQueue {
+ public:
+  DirectDisk(oss::Reactor& reactor, World& world) : DiskQueue(reactor), world_(world) {}
+
+  Task<bool> writeDirectly(std::string path, uint64_t offsetBytes,
+                           std::span<const iovec> parts) override {
+    world_.count(Count::kDirectWrites);
+    if (parts.size() > 1) world_.count(Count::kGroupedAppends, parts.size());
+    const int file = co_await openFile(path, O_WRONLY);
+    if (file < 0) co_return false;
+    for (const iovec& part : parts) {
+      std::span data(static_cast<const std::byte*>(part.iov_base), part.iov_len);
+      while (!data.empty()) {
+        const int bytes = co_await operate([&](io_uring_sqe* sqe) {
+          io_uring_prep_write(sqe, file, data.data(), data.size(), offsetBytes);
+        });
+        if (bytes <= 0 || (world_.faulty && world_.chance(2))) co_return false;
+        data = data.subspan(bytes);
+        offsetBytes += bytes;
+      }
+    }
+    co_return true;
+  }
+
+ private:
+  World& world_;
+};
+
 }  // namespace
 
 Server::Worker::Worker(Server& server, oss::WorkerShare share)
@@ -26,7 +55,9 @@ Server::Worker::Worker(Server& server, oss::WorkerShare share)
                 .space = [&disk = server.node.disk]() -> Result<Space> { return disk.space(); },
                 .name = text("OST %u", server.node.ost),
                 .share = share,
-                .limits = server.cluster.chainLimits}) {}
+                .limits = server.cluster.chainLimits}) {
+  if (server.cluster.streams) store.setDisk(std::make_unique<DirectDisk>(reactor, server.world));
+}
 
 Server::Server(Cluster& owner, Node& machine)
     : cluster(owner),

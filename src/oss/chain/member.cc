@@ -45,6 +45,11 @@ uint8_t presenceFlags(bool exists, bool lost = false) {
   return (exists ? kPeerExists : 0) | (lost ? kPeerLost : 0);
 }
 
+ObjectStore::Writing writingOf(const PeerRequest& write) {
+  using enum ObjectStore::Writing;
+  return (write.flags & kPeerBehind) != 0 ? kBehind : kStreamed;
+}
+
 // A member that only catches up gets what the jobs have written, so it may use their reserve. So
 // may a rebuild without which the jobs cannot write to the chain at all.
 bool isRebuildWrite(const ChainEpoch& epoch, const PeerRequest& request) {
@@ -336,8 +341,7 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
     case PeerOp::kWrite:
       writtenSinceRoom_ += request.data.size();
       co_return co_await store.write(object, request.offsetBytes, request.data,
-                                     request.words.data(), admission,
-                                     ObjectStore::Writing::kStreamed);
+                                     request.words.data(), admission, writingOf(request));
     case PeerOp::kPunch: {
       const auto existed =
           co_await store.punch(object, {request.offsetBytes, request.lengthBytes}, untilFinished());

@@ -55,6 +55,8 @@ constexpr bool reportsSpareBytes(PeerOp op) {
 inline constexpr uint8_t kPeerReconciles = 1;  // not a live change
 inline constexpr uint8_t kPeerResyncs = 2;     // counts for the rebuild rate
 inline constexpr uint8_t kPeerSettles = 4;     // kFinish: and then kSettle
+// kWrite: the client has acknowledged the write to its program. Older members ignore this flag.
+inline constexpr uint8_t kPeerBehind = 4;
 // Also in replies.
 inline constexpr uint8_t kPeerExists = 8;  // kList replies: there are more pages
 inline constexpr uint8_t kPeerLost = 16;   // it exists, but no member has its data

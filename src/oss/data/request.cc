@@ -148,6 +148,7 @@ class ExtentRun {
                         .inClear = !encrypted_};
     if (op_ == BulkOp::kWrite) {
       request.op = PeerOp::kWrite;
+      if ((extent_.flags & kExtentSpaceGranted) != 0) request.flags = kPeerBehind;
       request.words = {sums_, blockPieces(extent_.offsetBytes, extent_.lengthBytes)};
       request.data = memory_;
       request.keepReserve = (extent_.flags & kExtentKeepReserve) != 0;

@@ -48,12 +48,15 @@ Task<bool> ThreadedDiskQueue::loadIntoCache(int fd, FileRange range) {
 // Not on the ring: a direct write there can outlive a killed process, and overtake those of the
 // next.
 Task<bool> ThreadedDiskQueue::writeDirectly(std::string path, uint64_t offsetBytes,
-                                            std::span<const std::byte> data) {
-  const std::function<int()> store = [name = path.c_str(), offsetBytes, data] {
+                                            std::span<const iovec> parts) {
+  const std::function<int()> store = [name = path.c_str(), offsetBytes, parts] {
     const Descriptor file(open(name, O_WRONLY | O_DIRECT | O_CLOEXEC));
     if (!file) return EIO;
-    const ssize_t bytes = pwrite(*file, data.data(), data.size(), static_cast<off_t>(offsetBytes));
-    return std::cmp_equal(bytes, data.size()) ? 0 : EIO;
+    size_t wantedBytes = 0;
+    for (const iovec& part : parts) wantedBytes += part.iov_len;
+    const ssize_t bytes = pwritev(*file, parts.data(), static_cast<int>(parts.size()),
+                                  static_cast<off_t>(offsetBytes));
+    return std::cmp_equal(bytes, wantedBytes) ? 0 : EIO;
   };
   co_return co_await runIn(writers_, store) == 0;
 }

@@ -23,7 +23,7 @@ class ThreadedDiskQueue final : public DiskQueue {
   Task<int> call(std::function<int()> function) override;
   Task<bool> loadIntoCache(int fd, FileRange range) override;
   Task<bool> writeDirectly(std::string path, uint64_t offsetBytes,
-                           std::span<const std::byte> data) override;
+                           std::span<const iovec> parts) override;
   Task<int> writeBack(int fd) override;
   Task<bool> isReadable() override;
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <fcntl.h>
+#include <sys/uio.h>
 
 #include <functional>
 #include <span>
@@ -37,9 +38,10 @@ class DiskQueue {
   // Waits until the range is in the page cache, without copying it. False: it may not be there, and
   // an ordinary read reports the reason.
   virtual Task<bool> loadIntoCache(int /*fd*/, FileRange /*range*/) { co_return false; }
-  // Writes aligned data past the page cache. False: some or all of it has not been written.
+  // Writes the aligned parts one after the other, past the page cache. They must outlive the task.
+  // False: some or all of the data has not been written.
   virtual Task<bool> writeDirectly(std::string /*path*/, uint64_t /*offsetBytes*/,
-                                   std::span<const std::byte> /*data*/) {
+                                   std::span<const iovec> /*parts*/) {
     co_return false;
   }
   // Writes the file's dirty pages to the disk, together with those of other callers. It makes

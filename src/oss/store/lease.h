@@ -48,6 +48,7 @@ class Admission {
     if (ended_ != nullptr) return !*ended_;
     return lease_ != nullptr && lease_->holdsIn(registration_);
   }
+  friend bool operator==(const Admission&, const Admission&) = default;
 
  private:
   const Lease* lease_ = nullptr;

@@ -17,6 +17,8 @@
 
 namespace trainfs::oss {
 
+struct AppendGroup;
+
 struct ObjectState {
   ObjectState(Reactor& reactor, ObjectId id)
       : id(id), locks(reactor), loading(reactor, 1), flushing(reactor, 1) {}
@@ -33,7 +35,7 @@ struct ObjectState {
   bool changedHere = false;    // since its last flush, by this process
   bool entryUnsynced = false;  // the file's name may not survive a power cut yet
   bool cleaning = false;       // by the background cleaner
-  bool pipelined = false;      // a write has arrived while another was in flight
+  bool pipelined = false;      // its writer does not wait for each write
   uint32_t writes = 0;         // in flight
   int fd = -1;
   uint64_t sizeBytes = 0;
@@ -48,6 +50,7 @@ struct ObjectState {
   bool flushingBehind = false;
   uint64_t streamedBytes = 0;  // since the last flush began
   std::shared_ptr<SyncRound> nextSync;
+  std::shared_ptr<AppendGroup> nextAppends;  // waits for its lock, so more appends can join
   uint32_t pins = 0;
   size_t chunksCounted = 0;
   std::chrono::steady_clock::time_point changed;

@@ -153,6 +153,8 @@ Result<ObjectStore::Slice> ObjectStore::sumSlice(Object& object, FileRange wante
 Task<Status> ObjectStore::write(ObjectId id, uint64_t offsetBytes, std::span<const std::byte> data,
                                 const uint64_t* pieceSums, Admission admission, Writing writing) {
   FileRange range{offsetBytes, data.size()};
+  const iovec memory{const_cast<std::byte*>(data.data()), data.size()};
+  const Payload payload{range, {&memory, 1}, pieceSums};
   if (auto status = co_await cleaner_.waitForRoom(); !status) co_return status;
   Pin object(cache_, id);
   if (object->presence == Object::Presence::kUnknown)
@@ -163,20 +165,25 @@ Task<Status> ObjectStore::write(ObjectId id, uint64_t offsetBytes, std::span<con
     bool grows = object->missing() || range.endBytes() > object->sizeBytes;
     BlockRange blocks = blocksIn(range);
     if (grows) blocks = {std::min(blocks.first, lastBlock(object->sizeBytes))};
-    object->pipelined |= object->writes++ > 0;
+    object->pipelined |= object->writes++ > 0 || writing == Writing::kBehind;
+    if (writing != Writing::kCached && isStreamedAppend(*object, range)) {
+      const Status status = co_await appendInGroup(*object, payload, blocks, admission);
+      --object->writes;
+      co_return status;
+    }
     auto hold = co_await object->locks.take(Mode::kChange, blocks);
     bool growsNow = object->missing() || range.endBytes() > object->sizeBytes;
     bool wasCut = growsNow && !grows;  // by an earlier request, so more must be locked
     Status status = Done{};
-    if (!wasCut) status = co_await writeHeld(*object, range, data, pieceSums, admission, writing);
+    if (!wasCut) status = co_await writeHeld(*object, payload, admission, writing);
     --object->writes;
     if (!wasCut) co_return status;
   }
 }
 
-Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
-                                    std::span<const std::byte> data, const uint64_t* pieceSums,
-                                    Admission admission, Writing writing) {
+Task<Status> ObjectStore::writeHeld(Object& object, Payload payload, Admission admission,
+                                    Writing writing) {
+  const FileRange range = payload.range;
   if (object.missing()) {
     if (auto status = syncer_.mayChange(object, admission); !status) co_return status;
     if (auto status = co_await cache_.create(object); !status) co_return status;
@@ -195,9 +202,9 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
   };
   if (auto status = ensureSums(); !status) co_return status;
 
-  auto storing = writing == Writing::kStreamed && writesDirectly(object, range.offsetBytes, data)
-                     ? writeDirectly(object, range.offsetBytes, data)
-                     : io_.writeFully(object.fd, range.offsetBytes, data);
+  auto storing = writing != Writing::kCached && writesDirectly(object, payload)
+                     ? writeDirectly(object, payload)
+                     : writeCached(object, payload);
   Status status = co_await storing;
   // Only now: writes to other blocks, and one that grows the object, may have run meanwhile.
   Status sums = ensureSums();
@@ -213,7 +220,7 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
   if (!sums)  // the bytes are there, and what is known may be of those before
     object.sums.invalidate({changed.first, std::min(changed.end, blocksOf(newSize))});
   else if (status)
-    object.sums.wrote(range, pieceSums, oldSize, newSize);
+    object.sums.wrote(range, payload.pieceSums, oldSize, newSize);
   else
     object.sums.lost(range, oldSize, newSize);
   object.sizeBytes = newSize;
@@ -221,6 +228,17 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
   if (range.lengthBytes >= kBlockBytes) cleaner_.noteStreamed(object, range.lengthBytes);
   cleaner_.cleanIfLarge(object);
   co_return status ? sums : status;
+}
+
+Task<Status> ObjectStore::writeCached(Object& object, Payload payload) {
+  uint64_t offsetBytes = payload.range.offsetBytes;
+  for (const iovec& part : payload.parts) {
+    const std::span data(static_cast<const std::byte*>(part.iov_base), part.iov_len);
+    if (auto status = co_await io_.writeFully(object.fd, offsetBytes, data); !status)
+      co_return status;
+    offsetBytes += data.size();
+  }
+  co_return Done{};
 }
 
 // Before the object grows by a hole that ends at `holeEndBytes`. Space that XFS has preallocated

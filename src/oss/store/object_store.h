@@ -72,7 +72,8 @@ class ObjectStore {
 
   enum class Writing : uint8_t {
     kCached,
-    kStreamed,  // large writes may bypass the page cache
+    kStreamed,  // large writes bypass the page cache once several are in flight
+    kBehind,    // likewise, but at once: no program waits for the write
   };
   // Makes the object if need be. pieceSums: of the data's pieces, verified by the caller.
   Task<Status> write(ObjectId id, uint64_t offsetBytes, std::span<const std::byte> data,
@@ -197,9 +198,16 @@ class ObjectStore {
   using Object = ObjectState;
   using Pin = ObjectCache::Pin;
 
+  // The data of one write, or of several adjacent ones. It owns nothing.
+  struct Payload {
+    FileRange range;
+    std::span<const iovec> parts;
+    const uint64_t* pieceSums;
+  };
+
   // -- object_store.cc: requests --
-  Task<Status> writeHeld(Object& object, FileRange range, std::span<const std::byte> data,
-                         const uint64_t* pieceSums, Admission admission, Writing writing);
+  Task<Status> writeHeld(Object& object, Payload payload, Admission admission, Writing writing);
+  Task<Status> writeCached(Object& object, Payload payload);
   static bool maySendInPlace(const Object& object, FileRange wanted);
   std::optional<Slice> inPlace(Object& object, FileRange wanted);
   Result<Slice> sumSlice(Object& object, FileRange wanted, FileRange read,
@@ -217,9 +225,13 @@ class ObjectStore {
   Task<Status> copyData(Object& target, int source, FileRange range, const MayCopy& mayCopy);
 
   // -- object_store_stream.cc --
-  bool writesDirectly(const Object& object, uint64_t offsetBytes,
-                      std::span<const std::byte> data) const;
-  Task<Status> writeDirectly(Object& object, uint64_t offsetBytes, std::span<const std::byte> data);
+  bool isStreamedAppend(const Object& object, FileRange range) const;
+  Task<Status> appendInGroup(Object& object, Payload payload, BlockRange blocks,
+                             Admission admission);
+  Task<> writeGroupHeld(Object& object, AppendGroup& group);
+  bool isStreaming(const Object& object) const;
+  bool writesDirectly(const Object& object, const Payload& payload) const;
+  Task<Status> writeDirectly(Object& object, Payload payload);
 
   // -- object_store_replica.cc --
   Result<uint64_t> storedChecksumsEnd(const Object& object);

@@ -14,8 +14,15 @@ bool RangeLocks::mayGo(Place place) {
   return true;
 }
 
+bool RangeLocks::isWantedAfter(uint64_t arrival, BlockRange range) const {
+  const Entry change{Mode::kChange, range, arrival};
+  for (auto later = entries_.rbegin(); later != entries_.rend() && later->arrival > arrival; ++later)
+    if (conflict(change, *later)) return true;
+  return false;
+}
+
 RangeLocks::Place RangeLocks::enqueue(Mode mode, BlockRange range) {
-  auto place = entries_.insert(entries_.end(), Entry{mode, range});
+  auto place = entries_.insert(entries_.end(), Entry{mode, range, arrivals_++});
   place->granted = mayGo(place);
   return place;
 }

@@ -23,6 +23,7 @@ class RangeLocks {
   struct Entry {
     Mode mode;
     BlockRange range;
+    uint64_t arrival;
     bool granted = false;
     std::coroutine_handle<> waiting = nullptr;
   };
@@ -58,6 +59,11 @@ class RangeLocks {
 
   bool idle() const { return entries_.empty(); }
 
+  // The number that the next request gets.
+  uint64_t nextArrival() const { return arrivals_; }
+  // Whether a request with a higher number holds or awaits some of these blocks.
+  bool isWantedAfter(uint64_t arrival, BlockRange range) const;
+
  private:
   static bool conflict(const Entry& a, const Entry& b);
   Place enqueue(Mode mode, BlockRange range);
@@ -66,6 +72,7 @@ class RangeLocks {
 
   Reactor& reactor_;
   std::list<Entry> entries_;
+  uint64_t arrivals_ = 0;
 };
 
 }  // namespace trainfs::oss

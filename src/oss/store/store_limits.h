@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "trainfs/types.h"
 
@@ -18,9 +19,12 @@ struct ObjectStoreLimits {
   std::chrono::milliseconds idle{5000};  // unchanged for so long: cleaned in the background
   // `tfs bench` times the flush of a little less than this (tools/tfs/bench/server_probes.cc).
   uint64_t streamedBytes = 8 * kMiB;  // into one object: then it is flushed behind the writer
-  // Streams into replicas bypass the page cache while the disk takes them this fast; 0: never.
-  uint64_t directBytesPerSecond = 200 * kMiB;
-  uint64_t cachedBytes = 16 * kMiB;  // at the start of each object, even so
+  // Streams into replicas bypass the page cache only while the disk takes them this fast; 0: never.
+  // Without a value they do so at any rate.
+  std::optional<uint64_t> directBytesPerSecond;
+  uint64_t streamedWriteBytesLeast = 256 * kKiB;  // smaller writes are not part of a stream
+  uint64_t cachedBytes = 16 * kMiB;          // at the start of each object, for writes below 1 MiB
+  uint64_t directAlignmentBytes = 4 * kKiB;  // of the memory of a direct write
 };
 
 }  // namespace trainfs::oss
