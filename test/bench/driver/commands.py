@@ -5,13 +5,15 @@ import os
 import runpy
 import signal
 import subprocess
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TextIO
+from typing import IO, TextIO
 
 ROOT = Path(__file__).resolve().parents[3]
 BENCH = ROOT / "test/bench"
 MINICLUSTER = str(ROOT / "tools/minicluster")
+BUILD_FOLDERS = {"tfs": "tools/tfs", "mkfs.trainfs": "tools", "trainfs-client": "src/fuse_client"}
 PATH = os.environ.get("PATH", "") + ":/usr/local/sbin:/usr/sbin:/sbin"
 
 
@@ -19,11 +21,11 @@ class BenchError(Exception):
     """A failure, with a message for the user."""
 
 
-def run(command: Sequence[str], log: TextIO, **environment: str) -> None:
+def run(command: Sequence[str], log: TextIO, stdout: IO[str] | None = None, /, **environment: str) -> None:
     """If the benchmark is interrupted, the command's workers are killed with it, so that they release the mount."""
     variables = {**os.environ, "PATH": PATH, **environment}
     with subprocess.Popen(
-        command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=variables, process_group=0
+        command, stdin=subprocess.DEVNULL, stdout=stdout or log, stderr=log, env=variables, process_group=0
     ) as process:
         try:
             process.wait()
@@ -41,18 +43,23 @@ def output(*command: str) -> str:
     return done.stdout.strip() if done.returncode == 0 else ""
 
 
-def program(name: str) -> str:
-    """Returns the path of the trainfs program that tools/minicluster runs."""
+def printed_number(command: Sequence[str], log: TextIO) -> float:
+    """Runs a workload that prints its result. It can import this checkout's package trainfs."""
+    with tempfile.TemporaryFile("w+") as result:
+        run(command, log, result, PYTHONPATH=str(ROOT / "python"))
+        result.seek(0)
+        return float(result.read())
+
+
+def program(name: str, build: str = "") -> str:
+    """Returns the path of a trainfs program in `build`, or else of the one that tools/minicluster runs."""
+    if build:
+        return f"{build}/{BUILD_FOLDERS[name]}/{name}"
     minicluster = runpy.run_path(MINICLUSTER)
     try:
         return str(minicluster["program"](name))
     except minicluster["Failure"] as failure:
         raise BenchError(failure) from None
-
-
-def tfs_of(build: str) -> str:
-    """An empty `build` is this checkout's."""
-    return f"{build}/tools/tfs/tfs" if build else program("tfs")
 
 
 def proc_field(path: str, name: str) -> str:

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TextIO
 
-from commands import MINICLUSTER, ROOT, BenchError, output, run, tfs_of
-from rows import CPU
+from commands import MINICLUSTER, ROOT, BenchError, output, program, run
+from rows import CHECKPOINTS, CPU
 from site_systems import SITE_SHAPE
 from systems import Replicated, cpu_clock, write_behind_options
 
@@ -20,12 +20,11 @@ Clock = Callable[[], float]  # CPU seconds
 
 
 class TimedCluster(Replicated):
-    rows = CPU
-
     def __init__(self, name: str, directory: Path, build: str = "") -> None:
         """`build` has the programs, if they are not those of this checkout."""
         super().__init__(name, directory)
         self.build, self.groups = build, contextlib.ExitStack()
+        self.rows = tuple(row for row in CPU if not (build and row in CHECKPOINTS))  # Their baseline is PyTorch.
         if build:
             self.environment["TRAINFS_BUILD"] = build
 
@@ -34,7 +33,7 @@ class TimedCluster(Replicated):
         return [MINICLUSTER, verb, self.state, *{"up": up, "remount": [self.mount]}.get(verb, [])]
 
     def tfs(self, *words: str) -> list[str]:
-        return [tfs_of(self.build), f"--key={self.state}/keys/admin.key", *words]
+        return [program("tfs", self.build), f"--key={self.state}/keys/admin.key", *words]
 
     def request_copies(self, log: TextIO) -> None:
         """Three copies are the default, once all OSTs have registered."""
@@ -58,6 +57,16 @@ class TimedCluster(Replicated):
         options = ",".join(filter(None, ["nolocal_reads", options]))
         run([*(prefix or []), MINICLUSTER, "mount", self.state, str(path), "-o", options], log, **self.environment)
         return path
+
+    def restart_client(self, mount: Path, log: TextIO, prefix: list[str]) -> None:
+        run([*prefix, MINICLUSTER, "remount", self.state, str(mount)], log, **self.environment)
+
+    def shared_read_bytes(self, mount: Path) -> int | None:
+        """Returns None if the client has no shared buffers."""
+        if not (stats := output(*self.tfs("stats", "--json", str(mount)))):
+            raise BenchError("cannot read the client's statistics")
+        counters = json.loads(stats).get("shared_buffers")
+        return int(counters["read_bytes"]) if counters else None
 
     def leader(self) -> str:
         """Returns its address."""

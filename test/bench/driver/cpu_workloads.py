@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -10,7 +9,7 @@ from pathlib import Path
 from typing import TextIO
 
 import rows
-from commands import BENCH, BenchError, output
+from commands import BENCH, BenchError, output, printed_number
 from cpu_system import Clock, TimedCluster
 from saved import Row
 
@@ -49,9 +48,10 @@ def sync_directory(path: Path) -> None:
 class CpuRun:
     """One run of one build."""
 
-    def __init__(self, cluster: TimedCluster, wanted: list[str], scale: float, log: TextIO) -> None:
+    def __init__(self, cluster: TimedCluster, wanted: list[str], scale: float, python: str, log: TextIO) -> None:
+        """`python` has PyTorch."""
         self.cluster, self.wanted, self.scale, self.log = cluster, set(wanted), scale, log
-        self.mount = Path(cluster.mount)
+        self.mount, self.python = Path(cluster.mount), python
 
     def measure(self) -> dict[str, Row]:
         steps = (
@@ -59,7 +59,8 @@ class CpuRun:
             ({rows.SYNC_CREATE}, self.synchronous_creates),
             ({rows.RENAME}, self.renames),
             ({rows.WRITE_CPU, rows.WRITE_SPEED}, self.replicated_write),
-            ({rows.DATASET_READ}, self.dataset_reads),
+            ({rows.DATASET_READ, rows.SHARED_READ}, self.dataset_reads),
+            (set(rows.CHECKPOINTS), self.checkpoints),
         )
         return {name: row for its_rows, step in steps if its_rows & self.wanted for name, row in step().items()}
 
@@ -103,10 +104,7 @@ class CpuRun:
     def large_files(self, verb: str, size_mib: int, paths: list[Path], prefix: Sequence[str] = ()) -> float:
         """Returns the CPU seconds of the program's calls."""
         command = [*prefix, sys.executable, str(BENCH / "large_files.py"), verb, str(size_mib), *map(str, paths)]
-        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=self.log, check=False)
-        if done.returncode:
-            raise BenchError(f"cannot {verb} the files in {paths[0].parent}")
-        return float(done.stdout)
+        return printed_number(command, self.log)
 
     def replicated_write(self) -> dict[str, Row]:
         if output("findmnt", "-n", "-o", "FSTYPE", "-T", self.cluster.state) == "tmpfs":
@@ -127,12 +125,49 @@ class CpuRun:
         """The client and the reader have the memory of a small node, and fill it once before the measurement."""
         filling, measured = NODE_MEMORY_MIB // DATASET_FILE_MIB, self.scaled(8)
         written = self.new_paths(self.mount / "dataset", filling + measured)
-        self.large_files("write", DATASET_FILE_MIB, written)
+        self.large_files("write", DATASET_FILE_MIB, written[:filling])
+        begun = time.time()
+        self.large_files("write", DATASET_FILE_MIB, written[filling:])
         self.cluster.remount(self.log)
+        self.cache_objects(begun)
         on_node = self.cluster.memory_limit(NODE_MEMORY_MIB * MIB)
         mount = self.cluster.add_mount("node", self.log, prefix=on_node)
         paths = [mount / path.relative_to(self.mount) for path in written]
-        self.large_files("read", DATASET_FILE_MIB, paths[:filling], on_node)
-        with cpu_time(client=self.cluster.client_clock(mount)) as seconds:
-            reader = self.large_files("read", DATASET_FILE_MIB, paths[filling:], on_node)
-        return {rows.DATASET_READ: per_gigabyte(seconds | {"reader": reader}, measured * DATASET_FILE_MIB)}
+
+        def cost(verb: str) -> Row:
+            self.cluster.restart_client(mount, self.log, on_node)
+            self.large_files(verb, DATASET_FILE_MIB, paths[:filling], on_node)
+            with cpu_time(client=self.cluster.client_clock(mount)) as seconds:
+                reader = self.large_files(verb, DATASET_FILE_MIB, paths[filling:], on_node)
+            if verb == "read-shared" and self.cluster.shared_read_bytes(mount) != len(paths) * DATASET_FILE_MIB * MIB:
+                raise BenchError("some reads did not use the shared buffer")
+            return per_gigabyte(seconds | {"reader": reader}, measured * DATASET_FILE_MIB)
+
+        if self.cluster.shared_read_bytes(mount) is None:
+            return dict.fromkeys((rows.DATASET_READ, rows.SHARED_READ), cost("read"))
+        verbs = {rows.DATASET_READ: "read", rows.SHARED_READ: "read-shared"}
+        return {row: cost(verb) for row, verb in verbs.items() if row in self.wanted}
+
+    def cache_objects(self, written_since: float) -> None:
+        """On loopback, a client would be the first to touch the pages that an OSS has read, which is slow in a VM."""
+        for path in Path(self.cluster.state).glob("ost*/**/*"):
+            with contextlib.suppress(FileNotFoundError):
+                if path.is_file() and path.stat().st_size >= MIB and path.stat().st_mtime >= written_since:
+                    with open(path, "rb", buffering=0) as file:
+                        while file.read(MIB):
+                            pass
+
+    def checkpoints(self) -> dict[str, Row]:
+        """Each call has a new client."""
+        size_mib, results = self.scaled(1024), {}
+        for classes in ("trainfs", "torch"):
+            names = {verb: f"checkpoint_{verb}_{classes}_cpu" for verb in ("save", "load")}
+            if not self.wanted & set(names.values()):
+                continue
+            for verb, row in names.items():
+                arguments = [verb, classes, str(size_mib), str(self.mount / f"checkpoint-{classes}")]
+                self.cluster.remount(self.log)
+                with cpu_time(client=self.cluster.client_clock(self.mount)) as seconds:
+                    own = printed_number([self.python, str(BENCH / "distributed_checkpoint.py"), *arguments], self.log)
+                results[row] = per_gigabyte(seconds | {"program": own}, size_mib)
+        return results

@@ -26,8 +26,8 @@ With --site, the systems store three copies, and each client is in a network nam
 the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs` and
 `training`. The default is --results bench-site.json.
 
-trainfs      3 MDSs, 3 OSTs in 3 racks, keys, write-behind and queued renames, with -o nolocal_reads
-trainfs-sync the same without write-behind and queued renames
+trainfs      3 MDSs, 3 OSTs in 3 racks, keys and write-behind, with -o nolocal_reads
+trainfs-sync the same without write-behind
 trainfs-2ms  trainfs at a round-trip time of 2 ms; only write_8k_fsync and read_1m_cold are measured
 glusterfs, moosefs, cephfs
              3 bricks with `replica 3`; 3 chunkservers with goal 3; 3 OSDs with pools of size 3, and ceph-fuse
@@ -79,8 +79,9 @@ trainfs-servers
              3 MDSs and 3 OSTs in 3 racks, with three copies and -o nolocal_reads
 
 With --cpu, the rows are the CPU time of the leading MDS (`leader_*`), of the client and the OSSs for a large write
-(`replicated_write_*`), and of the client and a reader with 1 GiB of memory (`dataset_*`). No row drops the machine's page
-cache. The default is --results bench-cpu.json.
+(`replicated_write_*`), of the client and a reader with 1 GiB of memory (`dataset_*`), and of the client and a program
+that uses torch.distributed.checkpoint (`checkpoint_*`). No row drops the machine's page cache. The default is
+--results bench-cpu.json.
 
 trainfs-cpu  the trainfs of --site, without a delayed link
 
@@ -142,7 +143,7 @@ def chosen_rows(args: argparse.Namespace, systems: dict[str, lineup.Factory]) ->
     selected = [row for row in rows.select(args.rows or "*") if row in possible]
     if not selected:
         raise BenchError("nothing to measure: none of the selected systems runs one of the selected rows")
-    if not set(selected) & set(rows.TRAINING):
+    if not set(selected) & set(rows.WITH_TORCH):
         return selected, ""
     lineup.notice("preparing the libraries of the training rows; the first time, this takes a few minutes")
     try:
@@ -150,8 +151,8 @@ def chosen_rows(args: argparse.Namespace, systems: dict[str, lineup.Factory]) ->
     except BenchError as error:
         if args.rows or args.floors:
             raise
-        lineup.notice(f"leaving out the training rows: {error}")
-        return [row for row in selected if row not in rows.TRAINING], ""
+        lineup.notice(f"leaving out the rows that need them: {error}")
+        return [row for row in selected if row not in rows.WITH_TORCH], ""
 
 
 def turns(args: argparse.Namespace) -> Iterator[str]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TextIO
 
-from commands import MINICLUSTER, run, tfs_of
+from commands import MINICLUSTER, program, run
 from link import Link
 from rows import AT_SITE, DISTANCE, EVERYDAY, TRAINING
 from systems import Local, Replicated, write_behind_options
@@ -84,7 +84,7 @@ class SiteTrainfs(SitePeer):
 
     def request_copies(self, log: TextIO) -> None:
         """Three copies are the default, once all OSTs have registered."""
-        command = [*self.link.on_servers, tfs_of(self.build), "health", "--wait", "60", self.mount]
+        command = [*self.link.on_servers, program("tfs", self.build), "health", "--wait", "60", self.mount]
         run(command, log, TRAINFS_KEY=f"{self.state}/keys/admin.key")
 
 

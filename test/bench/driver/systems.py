@@ -12,7 +12,7 @@ import uuid
 from pathlib import Path
 from typing import TextIO
 
-from commands import BENCH, MINICLUSTER, BenchError, output, program, run, tfs_of
+from commands import BENCH, MINICLUSTER, BenchError, output, program, run
 from rows import ACCESS_PATTERNS, BASIC, DIRECTORY_OPERATIONS, ON_LOOPBACK, SEQUENTIAL, SERVER_CPU, SMALL_FILES
 
 MARK = "TRAINFS_BENCH"  # This environment variable identifies the processes whose CPU time counts.
@@ -21,9 +21,9 @@ READAHEAD_KB = 4096  # the same as trainfs
 
 
 def write_behind_options(build: str) -> list[str]:
-    """Returns the options of `minicluster up` for all that a build can queue. An empty `build` is this checkout's."""
-    usage = output(f"{build}/tools/mkfs.trainfs" if build else program("mkfs.trainfs"), "--help")
-    return [option for option in ("--write-behind", "--queued-renames") if option in usage]
+    """Returns the option of `minicluster up`, if the build has it. An empty `build` is this checkout's."""
+    usage = output(program("mkfs.trainfs", build), "--help")
+    return ["--write-behind"] if "--write-behind" in usage else []
 
 
 class System:
@@ -122,7 +122,7 @@ class TimedServers(Trainfs):
 
     def up(self, log: TextIO) -> None:
         super().up(log)
-        tfs = tfs_of(self.environment.get("TRAINFS_BUILD", ""))
+        tfs = program("tfs", self.environment.get("TRAINFS_BUILD", ""))
         run([tfs, "setstripe", "--copies", "3", "-c", "1", self.mount], log)
         run([tfs, "health", "--wait", "60", self.mount], log)
         pids = [pid for kind in ("mds", "ost") for pid in output(MINICLUSTER, "pid", self.state, kind).split()]

@@ -69,7 +69,7 @@ class Run:
             results = self.fsbench() | self.access_patterns() | self.shared_file()
             results |= self.everyday() | self.cpu_costs() | self.disk_cost() | self.server_cpu() | self.training()
             if isinstance(self.system, TimedCluster):
-                results |= CpuRun(self.system, self.wanted, self.plan.scale, self.plan.log).measure()
+                results |= CpuRun(self.system, self.wanted, self.plan.scale, self.plan.python, self.plan.log).measure()
         finally:
             self.system.down(self.plan.log)
         return {row: results[row] for row in self.wanted if row in results}

@@ -3,6 +3,9 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
+# shellcheck source=test/lib/harness/python_packages.sh
+. "$ROOT/test/lib/harness/python_packages.sh"
+need_python_packages
 has() { grep -Eq "$1" out || fail "no line matches '$1': $(cat out)"; }
 
 large_files() { python3 "$ROOT/test/bench/large_files.py" "$@"; }
@@ -24,12 +27,14 @@ expect "" ls "$WORK/bench"
 expect "" find /sys/fs/cgroup -name "trainfs-bench-$bench" -ignore_readdir_race
 ! grep "$WORK" /proc/self/mountinfo || fail "something is still mounted"
 
-# Known values: a release that has twice the value in each row.
+# Known values: a release that has twice the value in each row, and likewise PyTorch's classes.
 python3 - <<'END'
 import json
 with open("results") as file:
     results = json.load(file)
 (turn,) = results["turns"]
+for verb in "save", "load":
+    turn["rows"][f"checkpoint_{verb}_torch_cpu"]["value"] = 2 * turn["rows"][f"checkpoint_{verb}_trainfs_cpu"]["value"]
 doubled = {name: {**row, "value": 2 * row["value"]} for name, row in turn["rows"].items()}
 results["turns"].append({"system": "trainfs-cpu@old", "rows": doubled})
 with open("results", "w") as file:
@@ -43,3 +48,6 @@ judged leader_cpu_rename 0.25 missed
 judged replicated_write_cpu 0.6 met
 judged replicated_write_speed 0.9 missed
 judged dataset_read_cpu 0.6 met
+judged dataset_read_shared_cpu 0.3 missed
+judged checkpoint_save 0.7 met
+judged checkpoint_load 0.7 met
