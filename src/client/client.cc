@@ -299,6 +299,7 @@ void Client::batchDiverged(const std::vector<BatchedChange>& changes, int error)
     ++count;
     affected.insert(change.directory);
     if (!change.removesInode()) affected.insert(change.inode);
+    if (change.kind == BatchedChange::Kind::kRename) affected.insert(change.otherDirectory);
   }
   if (count == 0) return;
   if (error == 0) {

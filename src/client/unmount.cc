@@ -58,7 +58,11 @@ std::vector<UnsentChange> listUnsent(Client& client, InodeNames names) {
   if (dirops != nullptr) {
     for (const auto& change : dirops->queue().mutations()) {
       if (change.makesInode()) names[change.inode] = {change.directory, change.name};
-      if (change.changesEntry())
+      if (change.kind == BatchedChange::Kind::kRename)
+        unsent.push_back({change.otherDirectory, "/" + change.newName, "rename"});
+      else if (change.kind == BatchedChange::Kind::kLink)
+        unsent.push_back({change.directory, "/" + change.name, "link"});
+      else if (change.changesEntry())
         unsent.push_back(
             {change.directory, "/" + change.name, change.makesInode() ? "creation" : "removal"});
       else

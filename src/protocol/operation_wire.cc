@@ -345,6 +345,10 @@ void encodeChange(const BatchedChange& change, rpc::BatchedChange::Builder out) 
   encodeTime(change.time, out.initTime());
   out.setPermissions(change.permissions);
   out.setWriting(change.writing);
+  out.setOtherDirectory(change.otherDirectory.value);
+  if (change.kind != Kind::kRename) return;
+  out.setNewName({change.newName.c_str(), change.newName.size()});
+  out.setReplaced(change.replaced.value);
 }
 
 std::vector<BatchedChange> decodeChanges(capnp::List<rpc::BatchedChange>::Reader in) {
@@ -352,9 +356,10 @@ std::vector<BatchedChange> decodeChanges(capnp::List<rpc::BatchedChange>::Reader
   std::vector<BatchedChange> changes;
   changes.reserve(in.size());
   for (auto change : in) {
-    KJ_REQUIRE(change.getKind() <= rpc::BatchedChange::Kind::SETATTR &&
+    KJ_REQUIRE(change.getKind() <= rpc::BatchedChange::Kind::UNLINK_EXTRA &&
                    change.getTarget().size() <= kSymlinkBytesMax &&
                    change.getName().size() <= kNameBytesMax &&
+                   change.getNewName().size() <= kNameBytesMax &&
                    change.getReport().getExists().size() <= kBatchedObjectsMax,
                "malformed change in a batch");
     changes.push_back({.kind = static_cast<BatchedChange::Kind>(change.getKind()),
@@ -368,7 +373,10 @@ std::vector<BatchedChange> decodeChanges(capnp::List<rpc::BatchedChange>::Reader
                        .writing = change.getWriting(),
                        .report = *decodeReport(change.getReport()),
                        .target = {change.getTarget().begin(), change.getTarget().end()},
-                       .attributes = decodeSetAttr(change.getAttributes())});
+                       .attributes = decodeSetAttr(change.getAttributes()),
+                       .otherDirectory = {change.getOtherDirectory()},
+                       .newName = copy(change.getNewName()),
+                       .replaced = {change.getReplaced()}});
   }
   return changes;
 }

@@ -76,10 +76,22 @@ class Schedule {
     });
   }
 
+  bool refuseRename(Node& node) {
+    for (const BatchedChange& change : node.queuedChanges()) {
+      if (change.kind != BatchedChange::Kind::kRename) continue;
+      trace("n%d: FAULT refused rename of %lx", node.facts().node, change.inode.value);
+      node.facts().troubleAt = std::max(node.facts().troubleAt, moment());
+      cluster_.servers.guard(change.inode);
+      return true;
+    }
+    return false;
+  }
+
   void inject(Node& node) {
     const uint16_t mdt = below(cluster_.servers.mdts());
     const Duration length = upTo(chance(30) ? kClientTerm / 10 : 2 * kClientTerm);
     MountFacts& mount = node.facts();
+    if (chance(25) && refuseRename(node)) return;
     uint64_t choice = below(100);
     const auto is = [&](const char* fault, uint64_t percent) {
       if (std::exchange(choice, choice - percent) >= percent) return false;

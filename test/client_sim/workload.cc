@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <cstdio>
+
 namespace trainfs::client_sim {
 namespace {
 
@@ -89,6 +91,26 @@ void removeTree(Process& process, const Name& name) {
   process.remove(name, inode, isDirectory(name));
 }
 
+// It writes a temporary file and gives it its name, as rsync, git or a lock file's taker does.
+bool publishFile(Process& process, const Name& draft, const Name& name, bool mayReplace) {
+  removeTree(process, draft);
+  Handle* handle = process.lookup(draft) == kNoInode ? process.create(draft) : nullptr;
+  if (handle == nullptr) return false;
+  const InodeId inode = vfs::inodeOf(*handle);
+  if (chance(80)) process.write(*handle, below(Fact::kCells));
+  if (chance(15)) process.sync(*handle);
+  if (chance(75)) process.close(*std::exchange(handle, nullptr));
+  if (chance(20)) process.chmod(inode);
+  if (chance(10)) sleepFor(upTo(40ms));  // until its report is queued
+  const bool links = chance(mayReplace ? 15 : 50);
+  const bool isDone = links ? process.link(inode, name)
+                            : process.rename(draft, name, mayReplace ? 0 : RENAME_NOREPLACE);
+  if (chance(30)) process.stat(inode);
+  if (links && chance(80)) removeTree(process, draft);
+  useAndClose(process, handle, below(2));
+  return isDone;
+}
+
 // Like a careless job, it goes on after errors.
 void fillTree(Process& process, const Name& name, bool isTop) {
   InodeId directory = process.makeNode(name, S_IFDIR);
@@ -96,6 +118,7 @@ void fillTree(Process& process, const Name& name, bool isTop) {
   if (directory == kNoInode) return;
   for (size_t left = 1 + below(3); left != 0; --left)
     writeFile(process, {directory, anyName('f', 4)}, below(3));
+  if (chance(30)) publishFile(process, {directory, "t0"}, {directory, anyName('f', 4)}, true);
   if (chance(20)) process.makeNode({directory, "s0"}, S_IFLNK);
   if (chance(20)) removeTree(process, {directory, anyName('f', 4)});
   if (isTop && chance(30)) fillTree(process, {directory, "d0"}, false);
@@ -190,6 +213,7 @@ void Workload::runProcess(Node& node) {
   if (directory == kNoInode || other == kNoInode) return;
   const Name file{directory, anyName('f', 2)};
   const uint64_t choice = below(100);
+  if (chance(15)) return publishFiles(process, directory, {other, anyName('f', 2)});
   if (choice < 25) return changeEntry(process, file, {other, anyName('f', 2)});
   if (choice < 55) return changeFile(process, file);
   if (choice < 63) return changeDirectory(process, top);
@@ -208,10 +232,23 @@ void Workload::changeEntry(Process& process, const Name& name, const Name& other
   const Witness witness(*this, process, {name, other});
   if (!second) return removeTree(process, name);
   if (chance(60))
-    process.rename(name, other, chance(20));
+    process.rename(name, other, chance(20) ? RENAME_EXCHANGE : 0);
   else if (const InodeId inode = find(process, name); inode != kNoInode)
     process.link(inode, other);
   if (chance(30)) writeFile(process, other, 1);  // another delegation covers its pages now
+}
+
+// The first changes get the client its holds. The witness opens the file before or during them.
+void Workload::publishFiles(Process& process, InodeId directory, const Name& name) {
+  const Name draft{directory, "p0"}, scratch{name.directory, "p1"};
+  const Claim first(*this, draft), second(*this, scratch), third(*this, name);
+  if (!first || !second || !third) return;
+  const Witness witness(*this, process, {name});
+  for (size_t left = 1 + below(3); left != 0; --left) publishFile(process, draft, scratch, true);
+  publishFile(process, draft, name, true);
+  if (chance(30)) removeTree(process, scratch);
+  if (chance(20)) process.syncDirectory(name.directory);
+  if (chance(20)) writeFile(process, name, 1);
 }
 
 // Several nodes do this to one file at the same time.
@@ -271,13 +308,19 @@ void Workload::workUnderLock(Process& process, InodeId directory) {
     writeFile(process, scratch, 0);
     removeTree(process, scratch);
   }
-  Handle* handle = process.lookup(lock) == kNoInode ? process.create(lock) : nullptr;
-  if (handle == nullptr) {
+  const Name draft{directory, "l" + std::to_string(process.node().facts().node)};
+  bool isTaken = false;
+  if (const Claim claim(*this, draft); claim && chance(50)) {
+    isTaken = publishFile(process, draft, lock, false);
+  } else if (Handle* handle = process.lookup(lock) == kNoInode ? process.create(lock) : nullptr) {
+    process.close(*handle);
+    isTaken = true;
+  }
+  if (!isTaken) {
     count("lock-refused");
     if (chance(30)) removeTree(process, lock);  // its holder may be dead
     return;
   }
-  process.close(*handle);
   think();
   writeFile(process, scratch, 1);
   removeTree(process, lock);

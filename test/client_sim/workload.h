@@ -23,6 +23,7 @@ class Workload {
   class Witness;
 
   void changeEntry(Process& process, const Name& name, const Name& other);
+  void publishFiles(Process& process, InodeId directory, const Name& name);
   void changeFile(Process& process, const Name& name);
   void changeDirectory(Process& process, const Name& name);
   void saveCheckpoint(Process& process, InodeId directory, InodeId destination);

@@ -25,7 +25,7 @@ export TRAINFS_KEY_DIR=$WORK/default-keys
 #   mds-replicas  three replicas of MDT0                   manager  trainfs-manager runs
 #   copies        three racks, and at least three OSTs     network  mounts have nolocal_reads
 #   keys          required; every program finds its own    tmpfs    $cluster is a tmpfs, unless it exists already
-#   layout        the progressive default layout           write-behind  that parameter is on
+#   layout        the progressive default layout           write-behind  that parameter and queued-renames are on
 # cluster_without PROPERTY...|all: for a script that needs another shape. Give the reason in the same line.
 cluster_without() {
   local property
@@ -95,7 +95,7 @@ start_cluster() {
   if cluster_has keys; then shape+=(--auth) TRAINFS_KEY_DIR=$cluster/keys; fi
   if cluster_has layout; then TRAINFS_DEFAULT_LAYOUT=; fi
   if cluster_has manager; then shape+=(--manager); fi
-  if cluster_has write-behind && formats_newest_level; then shape+=(--write-behind); fi
+  if cluster_has write-behind && formats_newest_level; then shape+=("$(write_behind_option)"); fi
   if cluster_has network; then export TRAINFS_MOUNT_OPTIONS=nolocal_reads${TRAINFS_MOUNT_OPTIONS:+,$TRAINFS_MOUNT_OPTIONS}; fi
   [ -e "$cluster" ] || keep_in_memory "$cluster"
   minicluster up --osts "$osts" "${mounts[@]}" -o "$mount_options" "${shape[@]}" "${up_options[@]}" >/dev/null
@@ -109,6 +109,9 @@ start_cluster() {
 formats_newest_level() {
   [[ ! -e $cluster/mds0/trainfs-target.toml && " ${up_options[*]} " != *" --feature-level "* ]] &&
     grep -q -e --write-behind <("${TRAINFS_BUILD:-$build}/tools/mkfs.trainfs" --help)
+}
+write_behind_option() {
+  grep -m 1 -o -e --queued-renames <("${TRAINFS_BUILD:-$build}/tools/mkfs.trainfs" --help) || echo --write-behind
 }
 active_mdts() { [ "$("$tfs" mdts "$1" | grep -c ' ACTIVE')" -ge "$2" ]; } # MOUNT AT_LEAST
 # await_osts_of_mdt1 INDEX...: an OSS learns of a further MDT only with a lease renewal.

@@ -43,6 +43,7 @@ expect "0:store1 1:store1 2:store2 3:store2 4:store3 5:store3" osts
 expect "" on gpu1 tfs find /mnt/trainfs/example -type f -copies -3
 expect 3 grep -cE 'leader|voter' <(on store1 tfs mds status $source)
 expect write-behind=1 on store1 tfs get_param write-behind $source
+expect queued-renames=1 on store1 tfs get_param queued-renames $source
 expect trainfs.key keys_on gpu1
 on store1 grep -qE '^targets = \["UUID=[^"]*", "UUID=' /etc/trainfs/oss0.toml
 on gpu1 tfs osts -v | grep 'ACTIVE store3 .* rack=r3'

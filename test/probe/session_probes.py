@@ -147,6 +147,16 @@ def batch_symlink(target: Target, name: str, *more: Callable[[dict], dict]) -> d
     return in_hold(target, on_reserved("symlink", name=name, target=EVIL), *more)
 
 
+def batch_rename(target: Target) -> dict:
+    names = {"name": "draft", "newName": "published", "otherDirectory": target.place.directory}
+    return batch_symlink(target, "draft", on_reserved("rename", **names))
+
+
+def batch_link(target: Target, name: str, *more: str) -> dict:
+    second = {"name": f"{name}-twice", "otherDirectory": target.place.directory}
+    return batch_symlink(target, name, *(on_reserved(kind, **second) for kind in ("link", *more)))
+
+
 def in_move(target: Target, action: Callable[[dict], dict] | None = None) -> dict:
     move = {"inode": target.inode("swap"), "token": MOVE_TOKEN}
     reply = target.session.call("beginMove", request={**move, "layout": target.layout})
@@ -291,6 +301,9 @@ def name_probes() -> list[Probe]:
             May.CREATE,
             lambda t: batch_symlink(t, "touched-link", on_reserved("setattr", attributes={"mask": SET_MTIME_NOW})),
         ),
+        Probe("batch.rename", May.CREATE, batch_rename),
+        Probe("batch.link", May.CREATE, lambda t: batch_link(t, "linked")),
+        Probe("batch.unlinkExtra", May.CREATE, lambda t: batch_link(t, "relinked", "unlinkExtra")),
         Probe("batch.returnHold", May.CREATE, return_hold, quiet=True),
         Probe("op.create", May.CREATE, lambda t: create(t, "new", stat.S_IFREG | 0o666), "file"),
         Probe("op.create", May.CREATE, lambda t: create(t, "new-link", stat.S_IFLNK | 0o777, target=EVIL), "symlink"),

@@ -233,13 +233,19 @@ import os, sys
 from async_dirops import requests, take_hold
 top = sys.argv[1]
 take_hold(top)
-creates = requests(top, "create")
+kinds = "create", "link", "unlink", "rename"
+before = [requests(top, kind) for kind in kinds]
 os.makedirs(f"{top}/queued/gone")
 os.rmdir(f"{top}/queued/gone")
 os.symlink("target", f"{top}/queued/link")
+os.symlink("replaced", f"{top}/queued/renamed")
+os.symlink("kept", f"{top}/draft")
+os.link(f"{top}/draft", f"{top}/second", follow_symlinks=False)
+os.unlink(f"{top}/draft")
+os.rename(f"{top}/second", f"{top}/queued/renamed")
 os.chmod(f"{top}/queued", 0o751)
 os.fsync(os.open(f"{top}/queued", os.O_RDONLY))
-if requests(top, "create") != creates:
+if [requests(top, kind) for kind in kinds] != before:
     sys.exit("the tree was not queued; run this script again")
 PYTHON
 }
@@ -250,7 +256,7 @@ mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m small "$cluster/ost0"
 trap 'minicluster down; [ -n "$upgraded" ] || stop_bucket_server' EXIT
 [ -n "$upgraded" ] || start_bucket_server versioned
-if [ -n "$upgraded" ]; then up_options=(--feature-level 0); else up_options=(--auth --write-behind --metrics); fi
+if [ -n "$upgraded" ]; then up_options=(--feature-level 0); else up_options=(--auth --queued-renames --metrics); fi
 minicluster up --mdts 2 --osts 2 --mount "$mnt" -o async_dirops "${up_options[@]}" >/dev/null
 until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 "$tfs" changelog_register -u indexer "$mnt" >/dev/null

@@ -261,6 +261,13 @@ class SwitchWriteBehind(ClusterAction):
         self.cluster.tfs("set_param", "write-behind=on")
 
 
+class SwitchQueuedRenames(ClusterAction):
+    def perform(self):
+        self.cluster.tfs("set_param", "queued-renames=off")
+        time.sleep(self.random.uniform(0, 2))
+        self.cluster.tfs("set_param", "queued-renames=on")
+
+
 class RotateKey(ClusterAction):
     def perform(self):
         name = self.random.choice(

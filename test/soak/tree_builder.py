@@ -1,4 +1,4 @@
-"""Builds and removes a tree as tar and rm do. `python3 -m soak.tree_builder` prints a report as JSON."""
+"""Builds and removes a tree as tar, rsync, git and rm do. `python3 -m soak.tree_builder` prints a report as JSON."""
 
 import errno
 import json
@@ -90,7 +90,12 @@ class Builder:
         data = self.random.randbytes(
             self.random.randint(0, LONG_FILE_BYTES if is_long else self.random.choice(FILE_BYTES))
         )
+        final, style = path, self.random.choice(("in place", "in place", "rename", "replace", "link"))
+        if style != "in place":  # A draft is beside its file, or at the top of the tree.
+            path = self.random.choice((f"{final}.draft", f"{NEW}/draft"))
         flags = os.O_WRONLY | os.O_CREAT
+        if style == "replace":
+            self.call(os.close, self.call(os.open, final, flags))
         file = self.call(os.open, path, flags | os.O_EXCL, 0o600, done=errno.EEXIST) or self.call(os.open, path, flags)
         offset, piece = 0, self.random.choice((4096, 10240) if is_long else (512, 4096, 10240))
         while offset < len(data):
@@ -102,6 +107,11 @@ class Builder:
         entry |= {"size": len(data), "first link": name}
         for offset in range(0, len(data), manifest.BLOCK_BYTES):
             entry[f"the checksum at offset {offset}"] = zlib.crc32(data[offset : offset + manifest.BLOCK_BYTES])
+        if style == "link":
+            self.call(os.link, path, final, done=errno.EEXIST)
+            self.call(os.unlink, path, done=errno.ENOENT)
+        elif style != "in place":
+            self.call(os.rename, path, final, done=errno.ENOENT)
         if ending > 0.92:
             self.call(os.fsync, file)
             self.synced.append(name)

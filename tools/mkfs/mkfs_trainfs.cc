@@ -55,7 +55,7 @@ struct Request {
   bool createsFileSystem = false;
   FeatureLevel featureLevel = 0;
   bool progressive = false;  // the root directory gets a default layout
-  bool writeBehind = false;
+  bool writeBehind = false, queuedRenames = false;
   bool auth = false;
   std::string keyDirectory;
   std::string rescueKey;  // the file to write; nothing is formatted
@@ -130,13 +130,15 @@ void checkAuth(Request& request) {
   if (request.keyDirectory.empty()) request.keyDirectory = auth::keyDirectory();
 }
 
-void checkWriteBehind(const Request& request) {
+void checkWriteBehind(Request& request) {
+  request.writeBehind |= request.queuedRenames;
   if (!request.writeBehind) return;
+  const std::string option = request.queuedRenames ? "--queued-renames" : "--write-behind";
+  const FeatureLevel level = request.queuedRenames ? kLevelSmallFiles : kLevelWriteBehind;
   if (!request.createsFileSystem)
-    usage("--write-behind applies only to the first MDT; other targets follow the file system");
-  if (request.featureLevel < kLevelWriteBehind)
-    usage("--write-behind requires feature level " + std::to_string(kLevelWriteBehind) +
-          "; omit --feature-level");
+    usage(option + " applies only to the first MDT; other targets follow the file system");
+  if (request.featureLevel < level)
+    usage(option + " requires feature level " + std::to_string(level) + "; omit --feature-level");
 }
 
 Request parse(int argc, char** argv) {
@@ -170,6 +172,8 @@ Request parse(int argc, char** argv) {
   options.add("write-behind", request.writeBehind,
               "with --mdt --mgs: let writes and directory operations return before the servers "
               "reply");
+  options.add("queued-renames", request.queuedRenames,
+              "as --write-behind, and also for renames and hard links of files");
   options.add("auth", request.auth,
               "with --mdt --mgs: require keys, and write an admin, a server and a client key");
   options.add("key-dir", request.keyDirectory,
@@ -192,7 +196,7 @@ Request parse(int argc, char** argv) {
   options.addPositional("directory", directories, "directory or block device to format", 1);
   options.addExamples(
       "  mkfs.trainfs --fsname=trainfs --mdt --mgs /srv/trainfs/mdt0\n"
-      "  mkfs.trainfs --fsname=trainfs --mdt --mgs --auth --write-behind /srv/trainfs/mdt0\n"
+      "  mkfs.trainfs --fsname=trainfs --mdt --mgs --auth --queued-renames /srv/trainfs/mdt0\n"
       "  mkfs.trainfs --fsname=trainfs --mdt --replica /srv/trainfs/mdt0\n"
       "  mkfs.trainfs --fsname=trainfs --ost --index=0 --mgsnode=mds1 /srv/trainfs/ost0\n"
       "  mkfs.trainfs --fsname=trainfs --ost --replace --index=0 --mgsnode=mds1 /srv/trainfs/ost0\n"
@@ -210,7 +214,7 @@ Request parse(int argc, char** argv) {
   if (!request.rescueKey.empty()) {
     if (mdt || ost || index || featureLevel || request.target.mgs || request.replica ||
         request.replace || request.auth || request.reformat || request.dryRun ||
-        request.writeBehind || request.allowNoise ||
+        request.writeBehind || request.queuedRenames || request.allowNoise ||
         !(request.target.fsname + request.keyDirectory + defaultLayout).empty() ||
         !mgsNodes.empty() || hasDeviceOptions)
       usage("--rescue-key takes only a file and the directory of MDT0");
@@ -422,6 +426,7 @@ void makeMetadata(const Request& request) {
     ClusterConfig config{
         .version = 1, .pools = {}, .parameters = {{std::string(kDefaultCopies.name), kCopiesMax}}};
     if (request.writeBehind) mds::storeParameter(config, kWriteBehind.name, 1);
+    if (request.queuedRenames) mds::storeParameter(config, kQueuedRenames.name, 1);
     txn->put(mds::kClusterConfigKey, mds::encodeClusterConfig(config));
   }
   if (request.progressive) {
@@ -455,6 +460,7 @@ void printTarget(const Request& request, const std::string& fileSystem) {
   std::printf("UUID:        %s\n", target.uuid.c_str());
   if (request.createsFileSystem) std::printf("Level:       %u\n", request.featureLevel);
   if (request.writeBehind) nodes += nodes.empty() ? "write-behind=1" : " write-behind=1";
+  if (request.queuedRenames) nodes += " queued-renames=1";
   std::printf("Parameters:  %s\n\n", nodes.c_str());
 }
 

@@ -18,6 +18,7 @@ MDSS_MAX = 7
 MDTS_MAX = 16
 KEYS_LEVEL = 6  # the feature level that keys need
 WRITE_BEHIND_LEVEL = 11
+QUEUED_RENAMES_LEVEL = 16
 
 DESCRIPTION = f"""\
 Runs a complete trainfs cluster in one directory on this machine, as root. The servers listen on the loopback address.
@@ -34,7 +35,7 @@ a node exited unexpectedly since it was started. A client that exits after an un
 """
 EPILOG = f"""\
 Examples:
-  {NAME} up --auth --write-behind --mount /mnt/trainfs
+  {NAME} up --auth --queued-renames --mount /mnt/trainfs
   {NAME} up /var/tmp/tour --osts 6 --racks 3 --mount /mnt/tour
   {NAME} kill /var/tmp/tour ost2
   {NAME} down && {NAME} export --host node1
@@ -102,6 +103,7 @@ def add_up_options(up: argparse.ArgumentParser) -> None:
     )
     add("--auth", action="store_true", help="require keys in a new cluster, and write them to DIR/keys")
     add("--write-behind", action="store_true", help="set the parameter write-behind of a new cluster")
+    add("--queued-renames", action="store_true", help="set the parameters write-behind and queued-renames")
     add("--mount", action="append", default=[], metavar="PATH", help="mount a client at PATH; can be repeated")
     add("-o", dest="options", default="", metavar="MOUNT_OPTIONS", help="mount options for the new mounts")
     add(
@@ -131,6 +133,8 @@ def check_up(args: argparse.Namespace) -> None:
         raise Failure(f"--auth requires feature level {KEYS_LEVEL}; omit --feature-level")
     if args.write_behind and args.feature_level is not None and args.feature_level < WRITE_BEHIND_LEVEL:
         raise Failure(f"--write-behind requires feature level {WRITE_BEHIND_LEVEL}; omit --feature-level")
+    if args.queued_renames and args.feature_level is not None and args.feature_level < QUEUED_RENAMES_LEVEL:
+        raise Failure(f"--queued-renames requires feature level {QUEUED_RENAMES_LEVEL}; omit --feature-level")
 
 
 def parse() -> argparse.Namespace:

@@ -5,18 +5,22 @@
 #include <linux/fs.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 
 #include "trainfs/protocol/changes.h"
+#include "trainfs/protocol/feature_level.h"
 #include "trainfs/types.h"
 
 namespace trainfs {
 
 inline constexpr size_t kBatchChangesMax = 512;
 inline constexpr size_t kBatchedObjectsMax = 64;  // in ReportOp::exists of a batched report
-inline constexpr size_t kHoldsPerSessionMax = 128;
+// Below kLevelSmallFiles a client takes fewer, because an older MDS may lead.
+inline constexpr size_t kHoldsPerSessionMax = 512, kHoldsOfOlderMdsMax = 128;
 inline constexpr uint32_t kNumbersPerGrantMax = 256;
 
 // A directory with one of these flags has no asynchronous operations.
@@ -41,6 +45,11 @@ struct BatchedChange {
     kRmdir,    // the session holds that directory too
     kSymlink,  // with a reserved inode number
     kSetAttr,  // of `directory` itself, or of a file or symlink whose only name is in it
+    // From kLevelSmallFiles on, for regular files and symlinks. The session holds `otherDirectory`
+    // too, which may be the same one.
+    kRename,       // of the only name, to `newName` in `otherDirectory`
+    kLink,         // adds a second name; the first is in `otherDirectory`
+    kUnlinkExtra,  // removes one of two names; the other is in `otherDirectory`
   };
 
   Kind kind = Kind::kCreate;
@@ -59,14 +68,28 @@ struct BatchedChange {
   std::string target = {};    // kSymlink
   SetAttrOp attributes = {};  // kSetAttr: the mask, the mode, the owners and the times
 
+  InodeId otherDirectory = {};  // if keepsInode()
+  // kRename. `newName` is the only name of `replaced`, or is free if that is kNoInode.
+  std::string newName = {};
+  InodeId replaced = {};
+
   bool makesInode() const {
     return kind == Kind::kCreate || kind == Kind::kMkdir || kind == Kind::kSymlink;
   }
   bool removesInode() const { return kind == Kind::kUnlink || kind == Kind::kRmdir; }
-  bool changesEntry() const { return makesInode() || removesInode(); }
+  // It changes the names of an inode that has one before and after.
+  bool keepsInode() const { return kind >= Kind::kRename; }
+  bool changesEntry() const { return makesInode() || removesInode() || keepsInode(); }
+  // It gives an inode a new name, so it must not be applied without the changes before it.
+  bool publishes() const { return kind == Kind::kRename || kind == Kind::kLink; }
+  bool unlinksFile() const { return kind == Kind::kUnlink || kind == Kind::kUnlinkExtra; }
   // An application has been told that it has succeeded.
   bool isMutation() const { return changesEntry() || kind == Kind::kSetAttr; }
   bool needsWriteBehind() const { return kind >= Kind::kMkdir; }
+  FeatureLevel featureLevel() const {
+    if (keepsInode()) return kLevelSmallFiles;
+    return needsWriteBehind() ? kLevelWriteBehind : kLevelAsyncDirops;
+  }
 
   // With the file type. Only if makesInode().
   uint32_t mode() const {
@@ -74,6 +97,12 @@ struct BatchedChange {
     return (kind == Kind::kMkdir ? S_IFDIR : S_IFREG) | (permissions & ACCESSPERMS);
   }
 };
+
+inline FeatureLevel featureLevelOfBatch(std::span<const BatchedChange> changes) {
+  FeatureLevel level = kLevelAsyncDirops;
+  for (const auto& change : changes) level = std::max(level, change.featureLevel());
+  return level;
+}
 
 // The group and the project that a new inode in the directory gets.
 inline uint32_t inheritedGroup(const Attributes& directory, uint32_t callerGid) {

@@ -52,6 +52,9 @@ inline constexpr ParameterKind kReservedPort = {"reserved-port", 0, 1};
 // Whether mounts return from writes and directory operations before the servers have replied. From
 // kLevelWriteBehind on. The default is 0.
 inline constexpr ParameterKind kWriteBehind = {"write-behind", 0, 1};
+// Whether mounts with write-behind also queue the renames and links of files. From kLevelSmallFiles
+// on. The default is 0.
+inline constexpr ParameterKind kQueuedRenames = {"queued-renames", 0, 1};
 // From kLevelSafeBuckets on. The default of the first is 1. Only MDT0 sets the second.
 inline constexpr ParameterKind kBucketPrefetch = {"bucket-prefetch", 0, 1},
                                kBucketsLinked = {"buckets-linked", 0, 1};
@@ -59,7 +62,7 @@ inline constexpr ParameterKind kParameterKinds[] = {
     kAutoRebalance, kChainsPerOst, kDefaultCopies, kCopiesInTwoRacks, kCopiesShareNodes,
     kEvictAfter,    kHeat,         kHeatHour,      kMoveRate,         kQosThreshold,
     kRebalanceThreshold, kRebuildAfter, kRebuildRate, kReservedPort, kScrubInterval, kScrubRate,
-    kWriteBehind, kBucketPrefetch};
+    kWriteBehind, kBucketPrefetch, kQueuedRenames};
 
 // From fastest to slowest. The values are stored and sent.
 enum class Tier : uint8_t { kHot = 1, kWarm = 2, kCold = 3 };

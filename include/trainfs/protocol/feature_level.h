@@ -54,7 +54,10 @@ inline constexpr FeatureLevel kLevelOstCommits = 14;
 // The MDS protects the last copy of a linked file, and stores the last export to each key.
 inline constexpr FeatureLevel kLevelSafeBuckets = 15;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelSafeBuckets;
+// A batch can rename and link files, and the other formats that make small files cheaper.
+inline constexpr FeatureLevel kLevelSmallFiles = 16;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelSmallFiles;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

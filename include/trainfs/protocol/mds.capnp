@@ -542,19 +542,21 @@ interface Session {
 
   holdDirectory @22 (directory :UInt64, uid :UInt32, gid :UInt32, numbers :UInt32, writesBehind :Bool, ifAlone :Bool)
       -> (error :UInt16, first :UInt64, layouts :List(Data), now :Time, allKinds :Bool, forSubdirectories :Bool,
-          room :UInt64 = 0xffffffffffffffff);
+          room :UInt64 = 0xffffffffffffffff, withRenames :Bool);
   # Begins or continues a hold, durably, and reserves up to `numbers` (at most 256) inode numbers for files of that user and group:
   # one for each layout record, from `first` on. It waits for recalls from other clients and needs no slot. now: the MDS's clock.
   # EAGAIN: the hold goes on, but four earlier grants are not used up. After any other error a client that has the hold returns
   # it. EOPNOTSUPP: the feature level is too low.
   # From feature level 11 on, with writesBehind: the MDS also reserves numbers under quota limits, and the client observes `room`
-  # (see Node). allKinds: batches may have every kind of change. forSubdirectories: the numbers may also be used for new
+  # (see Node). allKinds: batches may have the changes of level 11. forSubdirectories: the numbers may also be used for new
   # directories, and in those. ifAlone: EBUSY if another client has a delegation of the directory.
+  # withRenames: batches may also have those of level 16.
 
   executeBatch @23 (slot :UInt16, sequence :UInt64, changes :List(BatchedChange))
       -> (error :UInt16, retimed :Bool, reports :List(Reply), now :Time, took :UInt64);
   # Applies at most 512 changes in order, in one transaction, exactly once as `execute` does. It never waits for another client.
-  # error: of the first change that failed; the others are applied. E2BIG: nothing was done; send fewer changes.
+  # error: of the first change that failed; the others are applied, except later renames and links, and the unlinks that follow
+  # one of those. E2BIG: nothing was done; send fewer changes.
   # retimed: a change had a time after the MDS's clock, and got that instead. reports: `error` and `node` for each report.
 
   # ---- relocation, from feature level 5 on (docs/design/relocation.md) ----
@@ -698,6 +700,9 @@ struct BatchedChange {
   report @9 :Report;         # with at most 64 objects
   target @10 :Data;
   attributes @11 :SetAttr;   # only its mask, mode, owners and times
+  otherDirectory @12 :UInt64;
+  newName @13 :Text;
+  replaced @14 :UInt64;
 
   enum Kind {
     create @0;
@@ -709,6 +714,9 @@ struct BatchedChange {
     rmdir @6;
     symlink @7;
     setattr @8;
+    rename @9;               # this and the following need feature level 16
+    link @10;
+    unlinkExtra @11;
   }
 }
 

@@ -64,6 +64,9 @@ std::optional<EntryTable::Found> EntryTable::findIn(const Directory& directory,
   if (auto found = directory.entries.find(entry.name); found != directory.entries.end())
     return Found{found->second.use(), directory.quietSince};
   if (!directory.complete || !isAlwaysListed(entry.name) || isChanging(entry)) return std::nullopt;
+  if (!directory.listed.empty() &&
+      std::ranges::binary_search(directory.listed, hashOfName(entry.name)))
+    return std::nullopt;
   return Found{{}, directory.quietSince};
 }
 
@@ -91,7 +94,7 @@ void EntryTable::putEmpty(InodeId directory, Instant askedAt) {
   {
     std::lock_guard lock(mutex_);
     if (std::max(lastRecallAt_, changedAt_[slotOf({directory, {}})]) > askedAt) return;
-    use(directory).complete = true;
+    setComplete(use(directory), true);
     shrinkTo(limit_, dropped);
   }
   report(dropped);
@@ -103,10 +106,47 @@ void EntryTable::putComplete(InodeId id, const std::vector<std::string_view>& na
   auto* directory = directoryOf(id);
   if (directory == nullptr || std::max(lastRecallAt_, changedAt_[slotOf({id, {}})]) > askedAt)
     return;
-  directory->complete |= std::ranges::all_of(names, [&](std::string_view name) {
+  const bool hasAll = std::ranges::all_of(names, [&](std::string_view name) {
     const auto found = directory->entries.find(name);
     return found != directory->entries.end() && found->second.inode != kNoInode;
   });
+  if (hasAll) setComplete(*directory, true);
+}
+
+// From now on each new name either enters the table, or cancels the census.
+uint64_t EntryTable::beginCensus(InodeId id) {
+  std::lock_guard lock(mutex_);
+  auto* directory = directoryOf(id);
+  return directory == nullptr ? 0 : directory->census = ++censuses_;
+}
+
+void EntryTable::endCensus(InodeId id, uint64_t census, std::vector<uint32_t> listed) {
+  std::lock_guard lock(mutex_);
+  auto* directory = directoryOf(id);
+  if (directory != nullptr && census != 0 && directory->census == census &&
+      size_ + (listed.size() / kHashesPerEntry) < limit_)
+    setComplete(*directory, true, std::move(listed));
+}
+
+void EntryTable::setComplete(Directory& directory, bool complete, std::vector<uint32_t> listed) {
+  size_ -= directory.listed.size() / kHashesPerEntry;
+  size_ += listed.size() / kHashesPerEntry;
+  directory.listed = std::move(listed);
+  directory.complete = complete;
+  directory.census = 0;
+}
+
+void EntryTable::putRemoved(EntryName entry, Instant askedAt) {
+  Dropped dropped;
+  {
+    std::lock_guard lock(mutex_);
+    const auto* directory = directoryOf(entry.directory);
+    if (directory == nullptr || findIn(*directory, entry) || isChanging(entry) ||
+        isRecalledSince(entry, askedAt))
+      return;
+    insert(entry, {}, dropped);
+  }
+  report(dropped);
 }
 
 size_t EntryTable::countOf(InodeId id) {
@@ -118,7 +158,7 @@ size_t EntryTable::countOf(InodeId id) {
 bool EntryTable::isKnownEmpty(InodeId id) {
   std::lock_guard lock(mutex_);
   const auto* directory = directoryOf(id);
-  return directory != nullptr && directory->complete &&
+  return directory != nullptr && directory->complete && directory->listed.empty() &&
          directory->entries.size() == directory->negative &&
          std::ranges::none_of(changes_, [&](const auto& each) { return each.first.first == id; });
 }
@@ -149,7 +189,7 @@ void EntryTable::recall(EntryName entry, Instant now) {
     if (entry.name.empty()) {
       moveOut(entry.directory, gone);
     } else {
-      directory.complete = false;
+      setComplete(directory, false);
       unsettle(directory, entry.name, dropped);
     }
   }
@@ -193,9 +233,9 @@ bool EntryTable::endChange(EntryName entry, std::optional<InodeId> result, Insta
     // The reply to a removal grants no delegation, so only a complete directory has that result.
     if (known && *result != kNoInode) insert(entry, {.inode = *result}, dropped);
     auto* directory = directoryOf(entry.directory);
-    if (directory != nullptr && !known) directory->complete = false;
+    if (directory != nullptr && !known) setComplete(*directory, false);
     if (known && *result == kNoInode)
-      known = directory != nullptr && directory->complete && isAlwaysListed(entry.name);
+      known = directory != nullptr && findIn(*directory, entry).has_value();
   }
   report(dropped);
   return known;
@@ -256,6 +296,7 @@ void EntryTable::report(const Directories& gone) const {
 
 void EntryTable::moveOut(InodeId id, Directories& gone) {
   const auto directory = index_.extract(id).mapped();
+  setComplete(*directory, false);
   size_ -= directory->entries.size() + 1;
   gone.splice(gone.end(), directories_, directory);
 }
@@ -359,6 +400,7 @@ void EntryTable::shrinkTo(size_t size, Dropped& dropped) {
   for (size_t spared = 0; size_ > size;) {
     const auto victim = spared % 2 == 0 ? chooseVictim() : std::prev(directories_.end());
     if (victim->entries.empty()) {
+      setComplete(*victim, false);
       index_.erase(victim->id);
       directories_.erase(victim);
       --size_;
@@ -368,7 +410,7 @@ void EntryTable::shrinkTo(size_t size, Dropped& dropped) {
     const auto entry = sweepBucket(victim->entries, victim->hand,
                                    [&](const Slot& slot) { return maySpare && slot.spare(); });
     if (entry != victim->entries.end()) {
-      victim->complete = false;
+      setComplete(*victim, false);
       erase(*victim, entry, dropped);
       spared = 0;
       continue;

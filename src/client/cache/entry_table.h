@@ -71,6 +71,13 @@ class EntryTable {
   void putEmpty(InodeId directory, Instant askedAt);
   // The same for a directory that a listing has shown to have only `names`, if the table has them.
   void putComplete(InodeId directory, const std::vector<std::string_view>& names, Instant askedAt);
+  // The same for a directory of any size, without its entries. `listed` has hashOfName() of every
+  // name in a listing that began after beginCensus(), in order. Only those names remain unknown.
+  uint64_t beginCensus(InodeId directory);
+  void endCensus(InodeId directory, uint64_t census, std::vector<uint32_t> listed);
+  static uint32_t hashOfName(std::string_view name) { return NameHash{}(name); }
+  // After endChange(), if this client has removed the name under a delegation.
+  void putRemoved(EntryName entry, Instant askedAt);
   // The positive entries that the table has of a directory.
   size_t countOf(InodeId directory);
   // True if the table has all entries of the directory, and there is none.
@@ -99,6 +106,7 @@ class EntryTable {
   static constexpr size_t kStampSlots = 4096;  // names share slots, which only refuses more replies
   static constexpr size_t kVictimsMax = 16;    // directories that an eviction chooses from
   static constexpr size_t kUsedPerStripeMax = 256;
+  static constexpr size_t kHashesPerEntry = 16;  // take about the same memory
 
   struct NameHash {
     using is_transparent = void;
@@ -122,11 +130,13 @@ class EntryTable {
     Clock::time_point quietSince;
     // By ticks_. Lookups change it under the shared lock.
     mutable std::atomic<uint32_t> usedAt{0};
-    bool complete = false;  // every name that a listing has is in `entries` or in changes_
+    bool complete = false;  // every name that a listing has is in `entries`, `listed` or changes_
     bool released = false;  // and not used since
     size_t negative = 0;
     size_t hand = 0;  // for sweepBucket()
     Entries entries = {};
+    uint64_t census = 0;  // in progress; whatever ends `complete` cancels it
+    std::vector<uint32_t> listed = {};
   };
   using Directories = std::list<Directory>;
   struct Change {
@@ -140,6 +150,7 @@ class EntryTable {
   void report(const Directories& gone) const;
   // These need mutex_.
   std::optional<Found> findIn(const Directory& directory, EntryName entry) const;
+  void setComplete(Directory& directory, bool complete, std::vector<uint32_t> listed = {});
   void moveOut(InodeId id, Directories& gone);
   bool isRecalledSince(EntryName entry, Instant askedAt) const;
   bool isChanging(EntryName entry) const;
@@ -163,6 +174,7 @@ class EntryTable {
   size_t size_ = 0;
   size_t limit_ = kLimitDefault;
   uint32_t ticks_ = 0;
+  uint64_t censuses_ = 0;
   std::map<std::pair<InodeId, std::string>, Change> changes_;  // one per mutation in flight
   std::array<Instant, kStampSlots> recalledAt_{};
   std::array<Instant, kStampSlots> changedAt_{};

@@ -27,17 +27,6 @@ bool HandleView::mayHaveDirtyPages() const {
   return inode_.open.hasWriters() && inode_.open.isMappable();
 }
 
-bool HandleView::mayHaveQueuedReport() const {
-  const MutexLock lock(inode_.mutex);
-  return !inode_.open.hasWriters() && !inode_.open.isIdle();
-}
-
-bool HandleView::isClosedAtMds() const {
-  const MutexLock lock(inode_.mutex);
-  return inode_.open.told() == OpenState::Told::kClosed && !inode_.open.needsRelease() &&
-         !inode_.open.isReleasing();
-}
-
 void HandleView::addUse(bool mappable, bool executing) {
   const MutexLock lock(inode_.mutex);
   inode_.open.addUse(mappable, executing);

@@ -28,8 +28,6 @@ class HandleView : InodeView {
   bool hasWriters() const;
   bool isMappable() const;
   bool mayHaveDirtyPages() const;
-  bool mayHaveQueuedReport() const;
-  bool isClosedAtMds() const;  // and no release is due or in flight
   void addUse(bool mappable, bool executing);
   void dropUse(bool mappable, bool executing);
   // The open handles may have read data that has failed its check; see EarlyReads.

@@ -130,6 +130,7 @@ struct InodeState {
   std::shared_ptr<const std::string> data;  // all of it, if it came with its name: see Node
   Instant changedAt = 0;  // when the MDS last answered a change of it, or it was forgotten
   Instant recalledAt GUARDED_BY(mutex) = 0;
+  Instant renamedAt GUARDED_BY(mutex) = 0;  // see Inodes::takeRename()
   Instant resizedAt GUARDED_BY(mutex) = 0;  // when a reply last had another size
   InodeId parent;  // where it was seen last; for ".." of directories
   std::shared_ptr<const std::string> linkTarget GUARDED_BY(mutex);

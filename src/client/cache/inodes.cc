@@ -280,6 +280,7 @@ Inodes::Taken Inodes::adoptEstimate(Inode& inode, const Node& node) {
 
 void Inodes::adopt(Inode& inode, const Node& node) {
   inode.recent = true;
+  const uint32_t links = inode.attributes.links;
   inode.attributes = node.attributes;
   inode.layout = layoutKnowing(inode, node);
   // Empty data would read as zeros after the restore.
@@ -287,9 +288,17 @@ void Inodes::adopt(Inode& inode, const Node& node) {
   inode.known = true;
   inode.kept = node.lease != kNoInode;
   if (inode.kept) delegations_.move(inode.id, std::exchange(inode.lease, node.lease), node.lease);
-  if (node.attributes.links < 2 || S_ISDIR(node.attributes.mode)) return;
+  noteLinks(inode, links);
+}
+
+void Inodes::noteLinks(Inode& inode, uint32_t before) {
+  const bool isHardLinked = inode.attributes.links >= 2;
+  if ((!isHardLinked && before < 2) || S_ISDIR(inode.attributes.mode)) return;
   std::lock_guard lock(hardLinkedMutex_);
-  hardLinked_.insert(inode.id);
+  if (isHardLinked)
+    hardLinked_.insert(inode.id);
+  else
+    hardLinked_.erase(inode.id);
 }
 
 Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt) {
@@ -303,12 +312,16 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   const bool steppedBack = inode.known && isFarAhead(before.ctime, node.attributes.ctime);
   const bool isLater = std::tie(node.attributes.settings, node.attributes.ctime) >=
                        std::tie(before.settings, before.ctime);
+  // The reply to an earlier request may lack a rename that this client has queued since.
+  const bool mayLackRename =
+      inode.renamedAt > askedAt && std::tie(node.attributes.ctime, node.attributes.links, node.lease) !=
+                                       std::tie(before.ctime, before.links, inode.lease);
   if (!inode.known || steppedBack || isLater) adopt(inode, node);
   if (before.settings == node.attributes.settings)
     inode.attributes.sizeBytes = std::max(before.sizeBytes, node.attributes.sizeBytes);
   keepLaterSize(inode, before, askedAt);
   bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
-  recalled |= steppedBack;
+  recalled |= steppedBack || mayLackRename;
   if (recalled) inode.known = inode.kept = false;
   Taken taken{inode.present(), !recalled && !inode.overtaken(), inode.changedAt};
   bool unkept = (recalled || node.lease == kNoInode) && inode.isLent();
@@ -317,6 +330,26 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   if (unkept) delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
   lock.unlock();
   if (unkept) unkept_(inode.id);
+  return taken;
+}
+
+Inodes::Taken Inodes::takeRename(Inode& inode, const Renamed& renamed, Instant askedAt) {
+  MutexLock lock(inode.mutex);
+  inode.changedAt = inode.renamedAt = tick();
+  inode.parent = renamed.directory;
+  noteLinks(inode, std::exchange(inode.attributes.links, renamed.links));
+  // A later ctime may or may not be from after the change.
+  if (inode.attributes.ctime > renamed.time) inode.known = inode.kept = false;
+  inode.attributes.ctime = std::max(inode.attributes.ctime, renamed.time);
+  if (inode.isLent())
+    delegations_.move(inode.id, std::exchange(inode.lease, renamed.directory), renamed.directory);
+  const bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
+  if (recalled) inode.known = inode.kept = false;
+  const Taken taken{inode.present(), inode.hasValidSize(), inode.changedAt};
+  if (!recalled || !inode.isLent()) return taken;
+  delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
+  lock.unlock();
+  unkept_(inode.id);
   return taken;
 }
 

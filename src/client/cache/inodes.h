@@ -95,6 +95,14 @@ class Inodes {
   // The answer to a change that this client made. Not kept if it was recalled since `askedAt`: the
   // two may be met in another order than they were sent in.
   Taken takeChange(Inode& inode, const Node& node, Instant askedAt);
+  // This client has queued a change of the file's names. It changes only these fields, because
+  // replies to reports can arrive at any time.
+  struct Renamed {
+    InodeId directory;  // whose delegation covers the file now
+    uint32_t links = 1;
+    Time time = {};
+  };
+  Taken takeRename(Inode& inode, const Renamed& renamed, Instant askedAt);
   // This client has changed names in the directories, or tried to, and was answered what `told`
   // says of them.
   void takeDirectories(const std::vector<InodeId>& directories, const std::vector<Node>& told,
@@ -205,6 +213,7 @@ class Inodes {
   void restSome(Shard& shard);
   bool rest(Shard& shard, const InodePtr& inode);
   void adopt(Inode& inode, const Node& node) REQUIRES(inode.mutex);
+  void noteLinks(Inode& inode, uint32_t before) REQUIRES(inode.mutex);
   void keepLaterSize(Inode& inode, const Attributes& before, Instant askedAt) REQUIRES(inode.mutex);
   static Taken adoptEstimate(Inode& inode, const Node& node) REQUIRES(inode.mutex);
   // Keeps the grant from the first handle until the MDS knows of the close.

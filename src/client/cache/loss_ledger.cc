@@ -25,8 +25,9 @@ std::string describeOwnLoss(const std::string& path, uint8_t parts) {
 }
 
 std::string describeLostEntry(const std::string& directory, const std::string& name, InodeId made) {
-  return escapeText((directory == "/" ? "" : directory) + "/" + name) +
-         (made == kNoInode ? " (removal)" : " (creation)");
+  const std::string path = escapeText((directory == "/" ? "" : directory) + "/" + name);
+  if (made == LossLedger::kNewName) return path + " (rename or link)";
+  return path + (made == kNoInode ? " (removal)" : " (creation)");
 }
 
 }  // namespace

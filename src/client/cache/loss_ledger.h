@@ -63,7 +63,8 @@ class LossLedger {
   uint64_t count() const { return count_; }
 
   void add(InodeId inode, Part part);
-  // `made` is kNoInode for a removal.
+  // `made` is kNoInode for a removal, and kNewName for a rename or link to this name.
+  static constexpr InodeId kNewName{UINT64_MAX - 1};
   void addEntry(EntryName entry, InodeId made, const Witnesses& witnesses);
 
   // ---- True: the call has to fail, and its caller now counts as told. ----

@@ -132,7 +132,7 @@ std::optional<AsyncDirops::Created> AsyncDirops::create(
                   .time = queue_.now(id.birthMdt()),
                   .room = numbers.grants.back().room};
   if (++grant.used == grant.layouts.size()) numbers.grants.pop_front();
-  if (change.kind == Kind::kCreate) files_[created.inode] = {id, directory->filesTag};
+  if (change.kind == Kind::kCreate) files_[created.inode] = {{id, directory->filesTag}};
   if (change.kind == Kind::kMkdir) holdMade(created.inode, id, lender);
   change.inode = created.inode;
   change.time = created.time;
@@ -148,6 +148,8 @@ void AsyncDirops::holdMade(InodeId id, InodeId parent, const Entry& lender) {
   made.state = State::kHeld;
   made.ticket = made.filesTag = ++tags_;
   made.allKinds = made.isNew = true;
+  made.withRenames = lender.second.withRenames;
+  made.grantedAt = lender.second.grantedAt;
   made.parent = parent;
   made.lender = lender.first;
   made.lenderTicket = lender.second.ticket;
@@ -179,12 +181,13 @@ std::optional<Time> AsyncDirops::rmdir(Ticket ticket, Ticket ofVictim, BatchedCh
 
 // Other clients may cache the name of an older directory, and their kernels learn of a new owner
 // only from a lookup. Reserved numbers are for one group.
-std::optional<Time> AsyncDirops::setAttributes(Ticket ticket, BatchedChange change,
-                                               bool changesGroup) {
+std::optional<Time> AsyncDirops::setAttributes(Ticket ticket, BatchedChange change, Rights rights) {
+  const bool changesGroup = rights == Rights::kOtherGroup;
+  const bool needsNew =
+      change.inode == change.directory && (rights != Rights::kSame || !queuesRenames());
   const std::lock_guard lock(mutex_);
   Directory* directory = heldBy(ticket, change.directory);
-  if (directory == nullptr || (change.inode == change.directory && !directory->isNew) ||
-      (changesGroup && directory->owner))
+  if (directory == nullptr || (needsNew && !directory->isNew) || (changesGroup && directory->owner))
     return std::nullopt;
   if (changesGroup) directory->lender = kNoInode;
   markUsed(*directory);
@@ -193,12 +196,59 @@ std::optional<Time> AsyncDirops::setAttributes(Ticket ticket, BatchedChange chan
   return time;
 }
 
+// A full MDT grants no hold. So links, which take no reserved number, need a recent grant.
+std::optional<Time> AsyncDirops::rename(const RenameTickets& tickets, BatchedChange change) {
+  const std::lock_guard lock(mutex_);
+  Directory* directory = heldBy(tickets.ticket, change.directory);
+  Directory* other = heldBy(tickets.ofOther, change.otherDirectory);
+  if (directory == nullptr || other == nullptr || !directory->withRenames) return std::nullopt;
+  const Kind kind = change.kind;
+  auto& [lenderId, lender] = numbersFor(*directories_.find(change.directory));
+  if (kind == Kind::kLink && Clock::now() - lender.grantedAt > kGrantAgeMax) {
+    giveBack(lenderId, lender);
+    return std::nullopt;
+  }
+  const InodeId file = change.inode;
+  const Home home{change.directory, directory->filesTag};
+  const Home otherHome{change.otherDirectory, other->filesTag};
+  const Time time = change.time = queue_.now(file.birthMdt());
+  if (!queue_.addUnlessFailed(std::move(change), tickets.failures)) return std::nullopt;
+  markUsed(*directory);
+  if (other != directory) markUsed(*other);
+  noteRenamed(kind, file, home, otherHome);
+  return time;
+}
+
+void AsyncDirops::noteRenamed(Kind kind, InodeId file, const Home& home, const Home& other) {
+  linked_.erase(file);
+  if (kind == Kind::kLink && linked_.size() < kLinkedFilesMax) linked_[file] = {home, other};
+  const auto created = files_.find(file);
+  if (created == files_.end() || home.directory == other.directory) return;
+  if (kind == Kind::kRename && isPrivate(created->second.home))
+    created->second.home = other;
+  else
+    files_.erase(created);
+}
+
+InodeId AsyncDirops::otherDirectoryOf(InodeId file, InodeId directory) {
+  const std::lock_guard lock(mutex_);
+  const auto found = linked_.find(file);
+  if (found == linked_.end()) return kNoInode;
+  const auto& [one, other] = found->second;
+  if (!isPrivate(one) || !isPrivate(other)) return kNoInode;
+  if (one.directory == directory) return other.directory;
+  return other.directory == directory ? one.directory : kNoInode;
+}
+
+bool AsyncDirops::isPrivate(const Home& home) const {
+  const auto found = directories_.find(home.directory);
+  return found != directories_.end() && found->second.state == State::kHeld &&
+         found->second.filesTag == home.tag;
+}
+
 std::optional<Pace> AsyncDirops::paceOf(InodeId file) {
   const auto found = files_.find(file);
-  if (found == files_.end()) return std::nullopt;
-  const auto directory = directories_.find(found->second.directory);
-  if (directory == directories_.end() || directory->second.state != State::kHeld ||
-      directory->second.filesTag != found->second.tag || queue_.isFull(file.birthMdt()))
+  if (found == files_.end() || !isPrivate(found->second.home) || queue_.isFull(file.birthMdt()))
     return std::nullopt;
   return found->second.awaited ? Pace::kAtOnce : Pace::kGather;
 }
@@ -234,6 +284,7 @@ void AsyncDirops::hurry(InodeId file) {
 void AsyncDirops::expose(InodeId inode) {
   const std::lock_guard lock(mutex_);
   files_.erase(inode);
+  linked_.erase(inode);
   if (const auto found = directories_.find(inode); found != directories_.end())
     found->second.filesTag = ++tags_;
 }
@@ -245,7 +296,8 @@ AsyncDirops::Directory& AsyncDirops::watch(InodeId id) {
   return directories_[id];
 }
 
-void AsyncDirops::noteUse(InodeId id, const Identity* creator) {
+// A program that has just worked in the parent, or holds a sibling, is likely to go on here.
+void AsyncDirops::noteUse(InodeId id, InodeId parent, const Identity* creator) {
   const std::lock_guard lock(mutex_);
   if (closed_ || queue_.isSuspended() ||
       (directories_.size() >= kDirectoriesMax && !directories_.contains(id)))
@@ -255,10 +307,14 @@ void AsyncDirops::noteUse(InodeId id, const Identity* creator) {
   const auto now = Clock::now();
   if (directory.state == State::kWatched) {
     if (now - std::exchange(directory.usedAt, now) > kIdleTime) directory.streak = 0;
-    if (++directory.streak < kStreak || now < directory.pausedUntil || now < suspendedUntil_ ||
-        active_ >= kHoldsPerSessionMax)
+    const bool isInTree = queuesRenames() && parent != kNoInode && parent != id;
+    const bool isGuess = ++directory.streak == 1 && isInTree && directories_.contains(parent);
+    if ((directory.streak < kStreak && !isGuess) || now < directory.pausedUntil ||
+        now < suspendedUntil_ || (isInTree ? !makeRoomForHold() : active_ >= holdsMax()))
       return;
     beginHold(askedId, directory);
+    directory.isGuess = isGuess;
+    if (isInTree && directories_.size() < kDirectoriesMax) watch(directory.parent = parent);
   } else if (directory.state != State::kHeld || creator == nullptr || directory.numbersLeft != 0) {
     return;
   }
@@ -299,17 +355,22 @@ void AsyncDirops::expectRemoval(InodeId id, InodeId parent) {
   ask(id, directory);
 }
 
-// A hold counts until the MDS has its end, so this returns one well before the limit.
+size_t AsyncDirops::holdsMax() const {
+  return hasNewMdss_ && queuesRenames() ? kHoldsPerSessionMax : kHoldsOfOlderMdsMax;
+}
+
+// A hold counts until the MDS has its end, so this returns the least used one well before the
+// limit.
 bool AsyncDirops::makeRoomForHold() {
   if (closed_ || queue_.isSuspended() || Clock::now() < suspendedUntil_) return false;
-  if (active_ < kHoldsKept) return true;
+  if (active_ < holdsMax() * 3 / 4) return true;
   Entry* oldest = nullptr;
   for (auto& entry : directories_)
     if (entry.second.state == State::kHeld &&
         (oldest == nullptr || entry.second.usedAt < oldest->second.usedAt))
       oldest = &entry;
   if (oldest != nullptr) giveBack(oldest->first, oldest->second, {}, Pace::kGather);
-  return active_ < kHoldsPerSessionMax;
+  return active_ < holdsMax();
 }
 
 void AsyncDirops::beginHold(InodeId id, Directory& directory) {
@@ -361,7 +422,10 @@ void AsyncDirops::takeGrant(InodeId id, Directory& directory, Result<NumberGrant
   }
   if (error != 0) {
     if (!wasGuess) directory.pausedUntil = Clock::now() + kPause;
-    return reset(directory);
+    const uint32_t streak = wasGuess ? directory.streak : 0;  // so that it does not guess again
+    reset(directory);
+    directory.streak = streak;
+    return;
   }
   queue_.noteClock(id.birthMdt(), {grant->mdsTime, grant->askedAt, grant->at});
   if (std::exchange(directory.state, State::kHeld) == State::kAsked) {
@@ -369,6 +433,9 @@ void AsyncDirops::takeGrant(InodeId id, Directory& directory, Result<NumberGrant
     directory.usedAt = Clock::now();
   }
   directory.allKinds = grant->allKinds;
+  directory.withRenames = grant->withRenames;
+  directory.grantedAt = grant->at;
+  hasNewMdss_ |= grant->withRenames;
   directory.numbersLeft += grant->layouts.size();
   if (!grant->layouts.empty()) directory.grants.push_back(*std::move(grant));
 }
@@ -430,16 +497,28 @@ void AsyncDirops::close(std::function<void()> done) {
   queue_.afterAll(std::move(done));
 }
 
+// rsync makes directories long before it fills them, and git returns to each of its 256.
+bool AsyncDirops::isIdle(const Directory& directory, Clock::time_point now) const {
+  if (now - directory.usedAt <= kIdleTime) return false;
+  if (!queuesRenames() || now - directory.usedAt > kIdleTimeInTree) return true;
+  return std::ranges::none_of(std::array{directory.lender, directory.parent}, [&](InodeId id) {
+    const auto above = directories_.find(id);
+    return above != directories_.end() && now - above->second.usedAt <= kIdleTime;
+  });
+}
+
 void AsyncDirops::tick() {
   const std::lock_guard lock(mutex_);
   const auto now = Clock::now();
   for (auto& [id, directory] : directories_)
-    if (directory.state == State::kHeld && now - directory.usedAt > kIdleTime)
-      giveBack(id, directory);
+    if (directory.state == State::kHeld && isIdle(directory, now)) giveBack(id, directory);
   std::erase_if(directories_, [&](const auto& each) {
     const Directory& directory = each.second;
     return directory.state == State::kWatched && now - directory.usedAt > kIdleTime &&
            now >= directory.pausedUntil;
+  });
+  std::erase_if(linked_, [this](const auto& each) {
+    return !isPrivate(each.second[0]) || !isPrivate(each.second[1]);
   });
   ticking_ = !directories_.empty();
   if (ticking_) later_(kTickTime, [this] { tick(); });

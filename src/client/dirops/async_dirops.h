@@ -3,6 +3,7 @@
 // it. Owned by MdsClient. Thread-safe; nothing blocks. See docs/design/async-dirops.md.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -33,13 +34,16 @@ class AsyncDirops {
   static constexpr size_t kDirectoriesMax = 4096;
   // For this long after an rmdir, a directory that is opened is expected to be removed too.
   static constexpr std::chrono::milliseconds kRemovalTime{200};
-  // From this many holds on, each one for a new or doomed directory displaces the least used.
-  static constexpr size_t kHoldsKept = kHoldsPerSessionMax * 3 / 4;
+  // With queued renames, a hold lasts this long without a change while its parent is in use.
+  static constexpr std::chrono::milliseconds kIdleTimeInTree{30'000};
 
-  // Without either, it only finishes the work of a predecessor.
+  // Files whose two names the client keeps track of.
+  static constexpr size_t kLinkedFilesMax = 65'536;
+
+  // Without any, it only finishes the work of a predecessor.
   struct Switches {
     bool asyncDirops = false;
-    std::function<bool()> writesBehind;  // must take no lock
+    std::function<bool()> writesBehind, queuesRenames;  // must take no lock
   };
 
   // It queues the changes that a predecessor has left in `records`, which may be null, and then the
@@ -48,6 +52,7 @@ class AsyncDirops {
               RecordFile* records = nullptr);
 
   bool writesBehind() const { return switches_.writesBehind(); }
+  bool queuesRenames() const { return writesBehind() && switches_.queuesRenames(); }
   bool isOn() const { return switches_.asyncDirops || writesBehind(); }
   BatchQueue& queue() { return queue_; }
   std::string_view brokenInvariant();  // see client/invariants.h
@@ -71,13 +76,27 @@ class AsyncDirops {
   std::optional<Time> unlink(Ticket ticket, BatchedChange change);
 
   std::optional<Time> rmdir(Ticket ticket, Ticket ofVictim, BatchedChange change);
-  // The change is not dated before `change.time`. `changesGroup`: new files in the directory may
-  // get another group afterwards.
-  std::optional<Time> setAttributes(Ticket ticket, BatchedChange change, bool changesGroup);
+  // What new attributes change, apart from times.
+  enum class Rights : uint8_t {
+    kSame,
+    kOther,
+    kOtherGroup,  // new files in the directory may also get another group afterwards
+  };
+  // The change is not dated before `change.time`.
+  std::optional<Time> setAttributes(Ticket ticket, BatchedChange change, Rights rights);
+
+  // For a change that keeps its inode. `failures`: see BatchQueue::addUnlessFailed().
+  struct RenameTickets {
+    Ticket ticket = 0, ofOther = 0;
+    uint64_t failures = 0;
+  };
+  std::optional<Time> rename(const RenameTickets& tickets, BatchedChange change);
+  // Where the other name of a file is, if the present holds cover both. Otherwise kNoInode.
+  InodeId otherDirectoryOf(InodeId file, InodeId directory);
 
   // An entry is about to be added or removed, and may have to take the synchronous path. `creator`
-  // is null for a removal.
-  void noteUse(InodeId directory, const Identity* creator);
+  // is null unless the change needs an inode number. `parent` may be kNoInode.
+  void noteUse(InodeId directory, InodeId parent, const Identity* creator);
   // Runs `next` once no request is in flight whose reply the next local change there needs.
   void afterRequest(InodeId directory, bool needsNumber, std::function<void()> next);
   // The MDS has made the directory for this client, so its first use asks for the hold.
@@ -126,12 +145,12 @@ class AsyncDirops {
     bool isGuess = false;  // the request in flight is for changes that may never come
     uint32_t streak = 0;
     Ticket ticket = 0;
-    uint64_t filesTag = 0;  // see File
-    Clock::time_point usedAt = Clock::now(), pausedUntil;
+    uint64_t filesTag = 0;  // see Home
+    Clock::time_point usedAt = Clock::now(), pausedUntil, grantedAt;
     std::optional<Owner> owner;  // the MDS has checked the quotas of this one
     std::deque<NumberGrant> grants;
     uint32_t numbersLeft = 0, lastAsked = 0;
-    bool allKinds = false;
+    bool allKinds = false, withRenames = false;
     bool isNew = false;  // made locally under this hold, so no other client has looked it up
     InodeId parent;      // if known; it counts as used whenever this one is
     // A new directory uses the numbers of an ancestor, for as long as that has the same hold.
@@ -140,21 +159,29 @@ class AsyncDirops {
     std::weak_ptr<Waiters> waiters;  // the request in flight owns them, and may drop them
     Recorded<HoldRecord> record;     // from the first request until the hold has ended
   };
-  // Created here and not released. It counts while its directory has the same tag.
-  struct File {
+  // Where a file has a name. It counts while the directory has the same tag.
+  struct Home {
     InodeId directory;
     uint64_t tag = 0;
+  };
+  // Created here and not released.
+  struct File {
+    Home home;
     bool awaited = false;
   };
 
   // These need mutex_.
   Directory* heldBy(Ticket ticket, InodeId id);
+  bool isPrivate(const Home& home) const;
+  void noteRenamed(BatchedChange::Kind kind, InodeId file, const Home& home, const Home& other);
   std::optional<BatchQueue::Pace> paceOf(InodeId file);  // nothing: others may know the file
   using Entry = std::pair<const InodeId, Directory>;
   Entry& numbersFor(Entry& entry);  // its lender, or itself
   void markUsed(Directory& directory);
   void holdMade(InodeId id, InodeId parent, const Entry& lender);
+  size_t holdsMax() const;
   bool makeRoomForHold();
+  bool isIdle(const Directory& directory, Clock::time_point now) const;
   Directory& watch(InodeId id);
   void beginHold(InodeId id, Directory& directory);
   void ask(InodeId id, Directory& directory);
@@ -175,10 +202,12 @@ class AsyncDirops {
   std::mutex mutex_;  // before that of the queue
   std::unordered_map<InodeId, Directory> directories_;
   std::unordered_map<InodeId, File> files_;
+  std::unordered_map<InodeId, std::array<Home, 2>> linked_;  // by a queued link
   size_t active_ = 0;  // directories that are more than watched
   uint64_t tags_ = 0;
   Clock::time_point suspendedUntil_;
   bool ticking_ = false, closed_ = false, warned_ = false;
+  bool hasNewMdss_ = false;  // a grant has shown that all of them support kLevelSmallFiles
 };
 
 }  // namespace trainfs::client

@@ -26,6 +26,7 @@ uint64_t keyOf(InodeId directory, std::string_view name) {
 // The directory in which every lookup has to follow the change, or none.
 InodeId wholeDirectoryOf(const BatchedChange& change) {
   if (change.kind == Kind::kMkdir) return change.inode;
+  if (change.kind == Kind::kLink || change.kind == Kind::kUnlinkExtra) return change.otherDirectory;
   return change.kind == Kind::kSetAttr ? change.directory : kNoInode;
 }
 
@@ -33,6 +34,9 @@ InodeId wholeDirectoryOf(const BatchedChange& change) {
 void noteCached(const BatchedChange& change, HeldLeases& leases) {
   if (change.makesInode())
     leases.note(Node{.attributes = {.inode = change.inode}, .lease = change.directory});
+  if (change.keepsInode())
+    for (const InodeId directory : {change.directory, change.otherDirectory})
+      leases.note(Node{.attributes = {.inode = change.inode}, .lease = directory});
   if (change.kind == Kind::kMkdir) {
     LookedUp empty;
     empty.keepName = true;
@@ -167,8 +171,19 @@ std::vector<InodeId> BatchQueue::changedDirectories() {
 }
 
 void BatchQueue::add(BatchedChange change, Pace pace, Answer<Outcome> answer) {
-  const uint16_t mdt = mdtOf(change);
   const std::lock_guard lock(mutex_);
+  addLocked(std::move(change), pace, std::move(answer));
+}
+
+bool BatchQueue::addUnlessFailed(BatchedChange change, uint64_t seen) {
+  const std::lock_guard lock(mutex_);
+  if (failures_ != seen || lanes_[mdtOf(change)].isFailing) return false;
+  addLocked(std::move(change), Pace::kGather, nullptr);
+  return true;
+}
+
+void BatchQueue::addLocked(BatchedChange change, Pace pace, Answer<Outcome> answer) {
+  const uint16_t mdt = mdtOf(change);
   Lane& lane = lanes_[mdt];
   RecordedChange record(records_, change, ++lastRecorded_);
   append(lane, {std::move(change), std::move(answer), std::move(record)});
@@ -185,6 +200,12 @@ void BatchQueue::append(Lane& lane, Waiting waiting) {
   if (change.isMutation()) lane.directories[change.directory.value] = number;
   if (change.kind == Kind::kRmdir) lane.directories.erase(change.inode.value);
   if (change.changesEntry()) lane.entries[keyOf(change.directory, change.name)] = number;
+  if (change.kind == Kind::kRename) {
+    lane.directories[change.otherDirectory.value] = number;
+    lane.entries[keyOf(change.otherDirectory, change.newName)] = number;
+  }
+  for (const InodeId other : {change.otherDirectory, change.replaced})
+    if (other != kNoInode) lane.inodes[other.value] = number;
   if (const InodeId whole = wholeDirectoryOf(change); whole != kNoInode)
     lane.entries[keyOf(whole, {})] = number;
   lane.waiting.push_back(std::move(waiting));
@@ -397,10 +418,31 @@ void BatchQueue::putBack(uint16_t mdt, Batch batch) {
   schedule(mdt, lane);
 }
 
-// A failure is recorded first, so that an fsync that stops waiting finds it.
+// The MDS does the same within a batch. Each cancelled change leaves one that has no effect.
+BatchQueue::Batch BatchQueue::cancelDependents(uint16_t mdt) {
+  const std::lock_guard lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  lane.isFailing = true;
+  Batch cancelled;
+  if (lane.lost == lane.added) return cancelled;  // All of them fail anyway.
+  for (Waiting& waiting : lane.waiting) {
+    const BatchedChange& change = waiting.change;
+    if (!change.publishes() && (!change.unlinksFile() || cancelled.changes.empty())) continue;
+    cancelled.changes.push_back(std::exchange(waiting.change, {.kind = Kind::kReturnHold}));
+    cancelled.records.push_back(std::exchange(waiting.record, {}));
+    lane.lastCancelled = lane.added;
+  }
+  return cancelled;
+}
+
+// A failure is recorded first, so that an fsync that stops waiting finds it. Its own records end
+// last, so that a successor would cancel the same changes.
 void BatchQueue::settle(uint16_t mdt, Batch& batch, Reply reply) {
   const bool failed = reply.error != 0 && reply.error != ESHUTDOWN;
+  Batch cancelled = failed ? cancelDependents(mdt) : Batch{};
   if (failed || reply.retimed) events_.batchDiverged(batch.changes, reply.error);
+  if (!cancelled.changes.empty()) events_.batchDiverged(cancelled.changes, ECANCELED);
+  cancelled.records.clear();
   batch.records.clear();
   auto waiters = advance(mdt, batch, reply.retimed);
   size_t reports = 0;
@@ -434,7 +476,17 @@ std::vector<BatchQueue::Next> BatchQueue::advance(uint16_t mdt, const Batch& bat
     erase(lane.directories, change.directory.value);
     erase(lane.entries, keyOf(wholeDirectoryOf(change), {}));
     erase(lane.entries, keyOf(change.directory, change.name));
+    if (!change.keepsInode()) continue;
+    settledAt_[slotOf(change.otherDirectory)] = settled_;
+    erase(lane.inodes, change.otherDirectory.value);
+    erase(lane.inodes, change.replaced.value);
+    erase(lane.directories, change.otherDirectory.value);
+    erase(lane.entries, keyOf(change.otherDirectory, change.newName));
   }
+  if (lane.lastCancelled >= batch.first)
+    for (Numbers* numbers : {&lane.inodes, &lane.entries, &lane.directories})
+      std::erase_if(*numbers, [&](const auto& each) { return each.second <= lane.settled; });
+  if (std::exchange(lane.isFailing, false)) ++failures_;
   std::vector<Next> ready;
   while (!lane.waiters.empty() && lane.waiters.begin()->first <= lane.settled)
     ready.push_back(std::move(lane.waiters.extract(lane.waiters.begin()).mapped()));

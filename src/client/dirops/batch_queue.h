@@ -74,6 +74,11 @@ class BatchQueue {
   std::vector<InodeId> changedDirectories();
   // `answer` may be empty. It gets a node only for a report.
   void add(BatchedChange change, Pace pace = Pace::kGather, Answer<Outcome> answer = nullptr);
+  // Counts the batches that have failed, once the ledger has their changes.
+  uint64_t failures() const { return failures_; }
+  // For a change that must not outlive the loss of an earlier one. False: a batch has failed since
+  // failures() returned `seen`, and nothing was queued.
+  bool addUnlessFailed(BatchedChange change, uint64_t seen);
 
   // These run `next` when the changes that are queued now are durable or have failed: those of a
   // file or of a directory's entries, those of one entry or one MDT, or all. Without any it runs at
@@ -127,10 +132,12 @@ class BatchQueue {
     uint64_t lastMutation = 0;
     SessionId session;
     uint64_t added = 0, settled = 0, lost = 0, wanted = 0;  // each up to that number
-    Numbers inodes, entries, directories;                   // their last unsettled change
+    uint64_t lastCancelled = 0;
+    Numbers inodes, entries, directories;  // their last unsettled change
     std::multimap<uint64_t, Next> waiters;
     size_t batchMax = kBatchChangesMax;
     bool sending = false, gathering = false, posted = false;
+    bool isFailing = false;  // the batch in flight has failed, and the ledger may lack its changes
     ChangeClock clock;
   };
 
@@ -140,6 +147,7 @@ class BatchQueue {
   void after(uint16_t mdt, Numbers Lane::* numbers, std::initializer_list<uint64_t> keys,
              Next next);
   void afterLanes(uint16_t firstMdt, Next next);
+  void addLocked(BatchedChange change, Pace pace, Answer<Outcome> answer);
   static void append(Lane& lane, Waiting waiting);
   static Batch takeBatch(Lane& lane, size_t count);
   void schedule(uint16_t mdt, Lane& lane);  // mutex_ held
@@ -147,6 +155,7 @@ class BatchQueue {
   void sendNext(uint16_t mdt, bool Lane::* trigger);
   bool isLost(uint16_t mdt, const Batch& batch);
   void putBack(uint16_t mdt, Batch batch);
+  Batch cancelDependents(uint16_t mdt);
   void settle(uint16_t mdt, Batch& batch, Reply reply);
   std::vector<Next> advance(uint16_t mdt, const Batch& batch, bool retimed);
 
@@ -155,6 +164,7 @@ class BatchQueue {
   const Later later_;
   RecordFile* const records_;
   std::atomic<uint64_t> settled_{0};  // batches
+  std::atomic<uint64_t> failures_{0};
   std::atomic<uint32_t> suspensions_{0};
   std::mutex mutex_;
   std::map<uint16_t, Lane> lanes_;

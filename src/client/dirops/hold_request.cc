@@ -27,6 +27,7 @@ std::unique_ptr<MdsCall> makeHoldRequest(const HoldWanted& wanted, Answer<Number
                       .askedAt = askedAt,
                       .allKinds = response.getAllKinds(),
                       .forSubdirectories = response.getForSubdirectories(),
+                      .withRenames = response.getWithRenames(),
                       .room = response.getRoom()};
     const auto records = response.getLayouts();
     KJ_REQUIRE(records.size() <= wanted.numbers &&

@@ -23,7 +23,7 @@ struct NumberGrant {
   std::vector<std::shared_ptr<const Layout>> layouts;
   Time mdsTime;
   std::chrono::steady_clock::time_point askedAt;
-  bool allKinds = false, forSubdirectories = false;
+  bool allKinds = false, forSubdirectories = false, withRenames = false;
   uint64_t room = UINT64_MAX;
 
   std::chrono::steady_clock::time_point at = std::chrono::steady_clock::now();

@@ -10,7 +10,8 @@ namespace trainfs::client {
 
 namespace {
 
-constexpr uint32_t kRecordsVersionOfAllKinds = 2;
+constexpr uint32_t kRecordsVersionOfAllKinds = 2, kRecordsVersionOfRenames = 5;
+constexpr size_t kRenamingOffset = HoldRecord::kTextBytes - sizeof(HoldRecord::Renaming);
 
 using KindAndFact = std::pair<BatchedChange::Kind, HoldRecord::Fact>;
 constexpr std::array kRecordedKinds{
@@ -19,7 +20,10 @@ constexpr std::array kRecordedKinds{
     KindAndFact{BatchedChange::Kind::kMkdir, HoldRecord::Fact::kMkdir},
     KindAndFact{BatchedChange::Kind::kRmdir, HoldRecord::Fact::kRmdir},
     KindAndFact{BatchedChange::Kind::kSymlink, HoldRecord::Fact::kSymlink},
-    KindAndFact{BatchedChange::Kind::kSetAttr, HoldRecord::Fact::kSetAttr}};
+    KindAndFact{BatchedChange::Kind::kSetAttr, HoldRecord::Fact::kSetAttr},
+    KindAndFact{BatchedChange::Kind::kRename, HoldRecord::Fact::kRename},
+    KindAndFact{BatchedChange::Kind::kLink, HoldRecord::Fact::kLink},
+    KindAndFact{BatchedChange::Kind::kUnlinkExtra, HoldRecord::Fact::kUnlinkExtra}};
 
 void storeSetting(const SetAttrOp& op, HoldRecord& record) {
   const HoldRecord::Setting setting{.mask = op.mask,
@@ -45,11 +49,30 @@ SetAttrOp loadSetting(const HoldRecord& record) {
           .mtime = {setting.mtimeSeconds, setting.mtimeNanoseconds}};
 }
 
+void storeRenaming(const BatchedChange& change, HoldRecord& record) {
+  record.permissions =
+      change.newName.copy(record.name.data() + record.nameBytes, change.newName.size());
+  const HoldRecord::Renaming renaming{change.otherDirectory, change.replaced};
+  std::memcpy(record.name.data() + kRenamingOffset, &renaming, sizeof renaming);
+}
+
+void loadRenaming(const HoldRecord& record, BatchedChange& change) {
+  HoldRecord::Renaming renaming;
+  std::memcpy(&renaming, record.name.data() + kRenamingOffset, sizeof renaming);
+  change.otherDirectory = renaming.otherDirectory;
+  change.replaced = renaming.replaced;
+  change.newName =
+      std::string_view(record.name.data(), record.name.size())
+          .substr(record.nameBytes, std::min<size_t>(record.permissions, kNameBytesMax));
+  change.permissions = 0;
+}
+
 }  // namespace
 
 RecordedChange::RecordedChange(RecordFile* file, const BatchedChange& change, uint64_t number) {
   if (file == nullptr || !change.isMutation()) return;
   if (change.needsWriteBehind()) file->raiseVersion(kRecordsVersionOfAllKinds);
+  if (change.keepsInode()) file->raiseVersion(kRecordsVersionOfRenames);
   if (change.kind == BatchedChange::Kind::kCreate)
     created_ = {file, {change.inode, ChangeRecord::Stage::kUnreported}};
   const auto fact = std::ranges::find(kRecordedKinds, change.kind, &KindAndFact::first)->second;
@@ -65,6 +88,7 @@ RecordedChange::RecordedChange(RecordFile* file, const BatchedChange& change, ui
   record.nameBytes = static_cast<uint8_t>(change.name.copy(record.name.data(), kNameBytesMax));
   change.target.copy(record.name.data() + record.nameBytes, record.name.size() - record.nameBytes);
   if (fact == HoldRecord::Fact::kSetAttr) storeSetting(change.attributes, record);
+  if (change.keepsInode()) storeRenaming(change, record);
   record_ = {file, record};
 }
 
@@ -98,6 +122,7 @@ BatchedChange RecordedChange::change() const {
   if (const auto rest = text.substr(record.nameBytes); kind == BatchedChange::Kind::kSymlink)
     change.target = rest.substr(0, rest.find('\0'));
   if (kind == BatchedChange::Kind::kSetAttr) change.attributes = loadSetting(record);
+  if (change.keepsInode()) loadRenaming(record, change);
   return change;
 }
 

@@ -22,9 +22,11 @@ class RecordedChange {
     bool operator==(const Request&) const = default;
   };
 
-  // False: the name and the target of a symlink are too long for a record.
+  // False: its names, or the name and the target of a symlink, are too long for a record.
   static bool fits(const BatchedChange& change) {
-    return change.name.size() + change.target.size() <= HoldRecord::kTextBytes;
+    const size_t otherBytes = change.keepsInode() ? sizeof(HoldRecord::Renaming) : 0;
+    return change.name.size() + change.target.size() + change.newName.size() + otherBytes <=
+           HoldRecord::kTextBytes;
   }
 
   RecordedChange() = default;

@@ -32,8 +32,11 @@ void LostChanges::addBatch(const std::vector<BatchedChange>& changes) {
   const auto running = witnesses();
   for (const auto& change : changes) {
     if (change.changesEntry()) {
-      const InodeId made = change.makesInode() ? change.inode : kNoInode;
+      InodeId made = change.makesInode() ? change.inode : kNoInode;
+      if (change.kind == BatchedChange::Kind::kLink) made = LossLedger::kNewName;
       ledger_.addEntry({change.directory, change.name}, made, running);
+      if (change.kind == BatchedChange::Kind::kRename)
+        ledger_.addEntry({change.otherDirectory, change.newName}, LossLedger::kNewName, running);
     } else if (change.isMutation()) {
       ledger_.add(change.inode, LossLedger::kAttributes);
     }

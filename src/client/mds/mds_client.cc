@@ -263,7 +263,8 @@ class KjMdsClient final : public MdsClient {
     // Only a mount has records, and write-behind can be turned on for it at any time.
     if (!options_.asyncDirops && (options_.records == nullptr || options_.soft))
       return std::nullopt;
-    const AsyncDirops::Switches switches{options_.asyncDirops, [this] { return writesBehind(); }};
+    const AsyncDirops::Switches switches{options_.asyncDirops, [this] { return writesBehind(); },
+                                         [this] { return thread_.hasQueuedRenames(); }};
     const auto later = [this](auto delay, auto run) { thread_.later(delay, std::move(run)); };
     return std::make_optional<AsyncDirops>(inbox_, events, later, switches, options_.records);
   }

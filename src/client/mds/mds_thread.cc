@@ -91,8 +91,13 @@ void MdsThread::query(ToolQuery query, Answer<std::string> answer) {
       [this, query, answer = std::move(answer)] { alarms_->add(sessions_->query(query, answer)); });
 }
 
+// Programs often set the mode or the times of a file right after its close. Such a change can be
+// queued only while no report of the file is in flight.
 void MdsThread::soon(std::function<void()> calls) {
-  if (gathering_.add(std::move(calls))) inbox_.post([this] { ticking_ = tick(); });
+  constexpr std::chrono::milliseconds kTimeForLocalChanges{2};
+  const bool mayQueue = hasWriteBehind() && options_.allowsWriteBehind;
+  const auto delay = mayQueue ? kTimeForLocalChanges : std::chrono::milliseconds();
+  if (gathering_.add(std::move(calls), delay)) inbox_.post([this] { ticking_ = tick(); });
 }
 
 void MdsThread::taskFailed(kj::Exception&& exception) {
@@ -105,6 +110,7 @@ void MdsThread::noteParameters(const ClusterMap& map) {
       map.featureLevel >= kLevelWriteBehind && map.config.valueOf(kWriteBehind, 0) != 0;
   if (hasWriteBehind_.exchange(isOn) != isOn && options_.allowsWriteBehind)
     spdlog::info("write-behind is {}", isOn ? "on" : "off");
+  hasQueuedRenames_ = map.config.valueOf(kQueuedRenames, 0) != 0;
 }
 
 void MdsThread::noteEnded() {

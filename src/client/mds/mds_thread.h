@@ -30,6 +30,7 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   void hurry() { gathering_.hurry(); }
   // The file system's parameter write-behind. False until MDT0 has sent its cluster map.
   bool hasWriteBehind() const { return hasWriteBehind_.load(std::memory_order_relaxed); }
+  bool hasQueuedRenames() const { return hasQueuedRenames_.load(std::memory_order_relaxed); }
 
   // These run a function on the MDS thread.
   void post(std::function<void(MdsSessions&)> function) {
@@ -53,7 +54,7 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   MdsEvents& events_;
   MdsInbox& inbox_;
   Gathering gathering_;
-  std::atomic<bool> hasWriteBehind_{false};
+  std::atomic<bool> hasWriteBehind_{false}, hasQueuedRenames_{false};
 
   // Only the MDS thread uses these.
   MdsSessions* sessions_ = nullptr;

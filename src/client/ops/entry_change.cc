@@ -12,8 +12,13 @@ EntryChange::EntryChange(Inodes& inodes, const Operation& op)
 }
 
 void EntryChange::finish(const Outcome* outcome) {
-  for (const auto& name : std::exchange(names_, {}))
-    inodes_.endEntryChange({name.directory, name.name}, resultOf(name.effect, outcome), askedAt_);
+  for (const auto& name : std::exchange(names_, {})) {
+    const EntryName entry{name.directory, name.name};
+    const auto result = resultOf(name.effect, outcome);
+    inodes_.endEntryChange(entry, result, askedAt_);
+    // A hold comes with the delegation of all names.
+    if (result == kNoInode && outcome->local) inodes_.entries().putRemoved(entry, askedAt_);
+  }
 }
 
 std::vector<EntryChange::Name> EntryChange::namesOf(const Operation& op) {

@@ -8,8 +8,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/task.h"
 #include "client/cache/attribute_view.h"
-#include "client/cache/handle_view.h"
 #include "client/cache/resize_view.h"
 #include "client/dirops/async_dirops.h"
 #include "client/ops/local_rights.h"
@@ -29,7 +29,7 @@ struct AttributePlan {
   AsyncDirops::Ticket ticket = 0;
   BatchedChange change;
   Node node;  // with the new mode and owners
-  bool changesGroup = false;
+  AsyncDirops::Rights rights = AsyncDirops::Rights::kSame;
 };
 
 // The MDS changes more than the request says if there are privileges to clear or an ACL to update.
@@ -66,8 +66,10 @@ std::optional<AttributePlan> planAttributes(CallContext& call, Inode& inode, con
   if ((op.mask & kSetUid) != 0) after.uid = op.uid;
   if ((op.mask & kSetGid) != 0) after.gid = op.gid;
   if (!rights.maySet(before, after)) return std::nullopt;
-  plan.changesGroup =
-      (before.mode & S_ISGID) != 0 && (after.gid != before.gid || (after.mode & S_ISGID) == 0);
+  if (after.mode != before.mode || after.uid != before.uid || after.gid != before.gid)
+    plan.rights = AsyncDirops::Rights::kOther;
+  if ((before.mode & S_ISGID) != 0 && (after.gid != before.gid || (after.mode & S_ISGID) == 0))
+    plan.rights = AsyncDirops::Rights::kOtherGroup;
   plan.change = {.kind = BatchedChange::Kind::kSetAttr,
                  .directory = directory,
                  .inode = inode.id,
@@ -101,7 +103,7 @@ std::optional<Inodes::Taken> queueAttributes(CallContext& call, Inode& inode, co
   auto plan = planAttributes(call, inode, op);
   if (!plan) return std::nullopt;
   const auto time = client.mds().asyncDirops()->setAttributes(plan->ticket, std::move(plan->change),
-                                                              plan->changesGroup);
+                                                              plan->rights);
   if (!time) return std::nullopt;
   predictTimes(plan->node.attributes, op, *time);
   ResizeView(inode).noteSetLocally(op, plan->node.attributes.settings);
@@ -110,34 +112,35 @@ std::optional<Inodes::Taken> queueAttributes(CallContext& call, Inode& inode, co
 
 // No report may be in flight, because its reply would have the old attributes. For a new mtime no
 // write may be in flight either, because it belongs to the old count of settings.
-void whenFileIsQuiet(Client& client, const InodePtr& inode, bool setsMtime,
-                     std::function<void()> next) {
-  if (HandleView(*inode).mayHaveQueuedReport()) client.mds().asyncDirops()->hurry(inode->id);
-  if (!setsMtime) return inode->syncs->exclusive([next = std::move(next)](const Pass&) { next(); });
-  exclusively(inode, [&client, inode, next = std::move(next)](Pass access) {
-    inode->syncs->exclusive([&client, inode, next, access = std::move(access)](Pass syncs) {
-      client.files().writeBack().flush(inode, [next, access, syncs] { next(); });
-    });
-  });
+Task<std::optional<Inodes::Taken>> queueWhenQuiet(CallPtr call, InodePtr inode, SetAttrOp op) {
+  Client& client = call->client();
+  const bool setsMtime = (op.mask & kSetSizeOrMtime) != 0;
+  if (setsMtime) co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kStored);
+  if (!inode->syncs->admitsShared() || (setsMtime && !inode->access->admitsShared()))
+    client.mds().asyncDirops()->hurry(inode->id);
+  Access access;
+  if (setsMtime) access = co_await inode->access->exclusive();
+  const Access syncs = co_await inode->syncs->exclusive();
+  if (setsMtime) co_await client.files().writeBack().flush(inode);
+  if (call->hasGivenUp()) co_return std::nullopt;
+  co_return queueAttributes(*call, *inode, op);
 }
 
 }  // namespace
 
 void setAttributesLocally(const CallPtr& call, const InodePtr& inode, const SetAttrOp& op,
                           Answer<Inodes::Taken> answer, std::function<void()> otherwise) {
-  auto& client = call->client();
   // An fsync that waits for an OST must not delay a chmod.
-  if (!planAttributes(*call, *inode, op) || client.files().context().needsDownOst(*inode))
+  if (!planAttributes(*call, *inode, op) || call->client().files().context().needsDownOst(*inode))
     return otherwise();
-  auto run = [call, inode, op, answer = std::move(answer), otherwise = std::move(otherwise)] {
-    if (call->hasGivenUp()) return answer(Errno(EINTR));
-    const auto taken = queueAttributes(*call, *inode, op);
-    if (!taken) return otherwise();
+  auto queued = [call, inode, answer = std::move(answer),
+                 otherwise = std::move(otherwise)](const std::optional<Inodes::Taken>& taken) {
+    if (!taken) return call->hasGivenUp() ? answer(Errno(EINTR)) : otherwise();
     if (taken->current) return answer(*taken);
     call->client().files().attributes().getOrEstimate(
         inode, [=](const Result<Inodes::Taken>& newest) { answer(newest ? *newest : *taken); });
   };
-  whenFileIsQuiet(client, inode, (op.mask & kSetSizeOrMtime) != 0, std::move(run));
+  spawn(queueWhenQuiet(call, inode, op), std::move(queued));
 }
 
 std::optional<uint32_t> modeOfMinimalAcl(std::string_view acl) {

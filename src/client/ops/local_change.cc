@@ -73,8 +73,11 @@ std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& ide
   LocalChange local(client, dirops->ticketFor(change.directory, allKinds));
   // The kernel's lock on the directory no longer keeps an abandoned mutation apart from this one.
   if (local.ticket_ == 0 || !client.coherence().mayCache() ||
-      client.abandonedChanges().anyMetadata() || !local.readDirectory(change.directory))
+      client.abandonedChanges().anyMetadata())
     return std::nullopt;
+  auto held = readHeldDirectory(client, change.directory);
+  if (!held) return std::nullopt;
+  local.directory_ = *std::move(held);
   const Attributes& directory = local.directory_.attributes;
   const LocalRights rights(client.key(), identity);
   if (!rights.mayChangeEntries(directory) || (allKinds && (directory.flags & kUncharged) != 0))
@@ -91,12 +94,13 @@ std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& ide
   return local;
 }
 
-bool LocalChange::readDirectory(InodeId id) {
-  const auto inode = client_.inodes().find(id);
-  if (!inode) return false;
-  const bool isCached = AttributeView(*inode).copyTo(directory_);
-  return isCached && directory_.attributes.links != 0 &&
-         (directory_.attributes.flags & kFlagsAgainstHolds) == 0;
+std::optional<Node> readHeldDirectory(Client& client, InodeId id) {
+  const auto inode = client.inodes().find(id);
+  Node node;
+  if (!inode || !AttributeView(*inode).copyTo(node) || node.attributes.links == 0 ||
+      (node.attributes.flags & kFlagsAgainstHolds) != 0)
+    return std::nullopt;
+  return node;
 }
 
 bool LocalChange::planCreate(const CreateOp& op) {
@@ -124,25 +128,25 @@ bool LocalChange::planRemoval(const std::string& name) {
         !inodes.entries().isKnownEmpty(change_.inode))
       return false;
   }
-  auto inode = inodes.findCached(change_.inode);
-  if (!inode) return false;
-  const bool isPlain = isPlainVictim(*inode);
-  inode.reset();
-  inodes.dropIfUnused(change_.inode);
-  return isPlain;
+  const auto victim = findPlainVictim(inodes, change_.inode, change_.directory);
+  if (!victim) return false;
+  if (change_.kind == ChangeKind::kRmdir)
+    return S_ISDIR(victim->mode) && (victim->flags & kInodeMarks) == 0;
+  const bool allKinds = client_.mds().asyncDirops()->ticketFor(change_.directory, true) != 0;
+  return (S_ISREG(victim->mode) || (S_ISLNK(victim->mode) && allKinds)) && victim->links == 1;
 }
 
 // An open inode would live on, and its handles need the attributes from the MDS's reply.
-bool LocalChange::isPlainVictim(Inode& victim) {
-  const bool allKinds = client_.mds().asyncDirops()->ticketFor(change_.directory, true) != 0;
-  const auto state = AttributeView(victim).snapshot();
-  const auto& inode = state.attributes;
-  if (!state.isCached || state.lease != change_.directory || state.hasHandles ||
-      (inode.flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) != 0)
-    return false;
-  if (change_.kind == ChangeKind::kRmdir)
-    return S_ISDIR(inode.mode) && (inode.flags & kInodeMarks) == 0;
-  return (S_ISREG(inode.mode) || (S_ISLNK(inode.mode) && allKinds)) && inode.links == 1;
+std::optional<Attributes> findPlainVictim(Inodes& inodes, InodeId id, InodeId directory) {
+  auto inode = inodes.findCached(id);
+  if (!inode) return std::nullopt;
+  const auto state = AttributeView(*inode).snapshot();
+  inode.reset();
+  inodes.dropIfUnused(id);
+  if (!state.isCached || state.lease != directory || state.hasHandles ||
+      (state.attributes.flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) != 0)
+    return std::nullopt;
+  return state.attributes;
 }
 
 std::optional<Outcome> LocalChange::run() {
@@ -152,7 +156,7 @@ std::optional<Outcome> LocalChange::run() {
                         ? dirops.rmdir(ticket_, victimTicket_, change_)
                         : dirops.unlink(ticket_, change_);
   if (!time) return std::nullopt;
-  return Outcome{.removed = change_.inode, .directories = {touchedDirectory(*time)}};
+  return Outcome{.removed = change_.inode, .directories = {touchedDirectory(*time)}, .local = true};
 }
 
 std::optional<Outcome> LocalChange::create() {
@@ -184,13 +188,28 @@ std::optional<Outcome> LocalChange::create() {
                  .local = true};
 }
 
+Node touchDirectory(Node directory, Time time) {
+  Attributes& times = directory.attributes;
+  if (isFarAhead(times.ctime, time)) times.ctime = time;
+  times.mtime = times.ctime = std::max(times.ctime, time);
+  return directory;
+}
+
 Node LocalChange::touchedDirectory(Time time) const {
-  Node node = directory_;
-  if (isFarAhead(node.attributes.ctime, time)) node.attributes.ctime = time;  // as the MDS does
-  node.attributes.mtime = node.attributes.ctime = std::max(node.attributes.ctime, time);
+  Node node = touchDirectory(directory_, time);
   if (change_.kind == ChangeKind::kMkdir) ++node.attributes.links;
   if (change_.kind == ChangeKind::kRmdir) --node.attributes.links;
   return node;
+}
+
+void awaitHold(Client& client, const Identity& caller, InodeId directory, bool creates,
+               std::function<void()> next) {
+  AsyncDirops& dirops = *client.mds().asyncDirops();
+  const LocalRights rights(client.key(), caller);
+  if (!couldChangeEntries(client, rights, directory)) return next();
+  dirops.noteUse(directory, client.inodes().parentOf(directory),
+                 creates ? &rights.identity() : nullptr);
+  dirops.afterRequest(directory, creates, std::move(next));
 }
 
 void prepareLocalChange(Client& client, const Identity& identity, const Operation& op,
@@ -199,18 +218,14 @@ void prepareLocalChange(Client& client, const Identity& identity, const Operatio
   const auto candidate = candidateOf(op);
   if (dirops == nullptr || !candidate || !dirops->writesBehind()) return next();
   const InodeId directory = candidate->directory;
-  const LocalRights rights(client.key(), identity);
-  if (!couldChangeEntries(client, rights, directory)) return next();
-  const bool creates = candidate->create != nullptr;
-  dirops->noteUse(directory, creates ? &rights.identity() : nullptr);
   if (candidate->kind != ChangeKind::kRmdir)
-    return dirops->afterRequest(directory, creates, std::move(next));
+    return awaitHold(client, identity, directory, candidate->create != nullptr, std::move(next));
   dirops->noteRmdir();
   const auto entry = client.inodes().entries().find({directory, candidate->name});
-  dirops->afterRequest(entry ? entry->target.inode : kNoInode, false,
-                       [dirops, directory, next = std::move(next)] {
-                         dirops->afterRequest(directory, false, next);
-                       });
+  const InodeId victim = entry ? entry->target.inode : kNoInode;
+  awaitHold(client, identity, directory, false, [dirops, victim, next = std::move(next)] {
+    dirops->afterRequest(victim, false, next);
+  });
 }
 
 void noteSynchronous(Client& client, const Identity& identity, const Operation& op) {
@@ -219,8 +234,10 @@ void noteSynchronous(Client& client, const Identity& identity, const Operation& 
   if (dirops == nullptr || !candidate || !dirops->isOn() || dirops->writesBehind() ||
       client.key().hasPermissionsChecked())
     return;
-  if (candidate->kind == ChangeKind::kCreate) dirops->noteUse(candidate->directory, &identity);
-  if (candidate->kind == ChangeKind::kUnlink) dirops->noteUse(candidate->directory, nullptr);
+  if (candidate->kind == ChangeKind::kCreate)
+    dirops->noteUse(candidate->directory, kNoInode, &identity);
+  if (candidate->kind == ChangeKind::kUnlink)
+    dirops->noteUse(candidate->directory, kNoInode, nullptr);
 }
 
 // With a key that only squashes root, the directory's owner stands for the unknown caller.

@@ -22,10 +22,8 @@ class LocalChange {
  private:
   LocalChange(Client& client, uint64_t ticket) : client_(client), ticket_(ticket) {}
 
-  bool readDirectory(InodeId id);
   bool planCreate(const CreateOp& op);
   bool planRemoval(const std::string& name);
-  bool isPlainVictim(Inode& victim);
   std::optional<Outcome> create();
   Node touchedDirectory(Time time) const;
 
@@ -35,6 +33,16 @@ class LocalChange {
   Node directory_;
   BatchedChange change_;
 };
+
+// Nothing: the client does not cache the directory, or it admits no local changes.
+std::optional<Node> readHeldDirectory(Client& client, InodeId id);
+// As the MDS dates a directory whose entries change.
+Node touchDirectory(Node directory, Time time);
+// The inode's attributes, if the client may remove its name in that directory without the MDS.
+std::optional<Attributes> findPlainVictim(Inodes& inodes, InodeId id, InodeId directory);
+// Asks for the hold if it is due, and runs `next` when no request for it is in flight.
+void awaitHold(Client& client, const Identity& caller, InodeId directory, bool creates,
+               std::function<void()> next);
 
 // Under write-behind a mutation may ask for a hold, and waits for one that is on its way: a
 // request of its own would take as long. Runs `next` then, and in all other cases at once.

@@ -116,11 +116,33 @@ Mutation::~Mutation() {
   if (isLate_) call_->client().forgetLateMutation();
 }
 
-Task<Result<Outcome>> Mutation::execute(Identity identity, Operation op) {
-  auto& client = call_->client();
-  auto begun = co_await InDoubt::begin(call_, subjectsOf(client.inodes(), op));
+Task<Status> Mutation::begin(const Operation& op) {
+  auto begun = co_await InDoubt::begin(call_, subjectsOf(call_->client().inodes(), op));
   if (!begun) co_return begun.error();
   inDoubt_.emplace(*std::move(begun));
+  co_return Done{};
+}
+
+std::optional<Result<Outcome>> Mutation::runLocally(
+    const Operation& op, Instant askedAt, const std::function<std::optional<Outcome>()>& queue) {
+  Inodes& inodes = call_->client().inodes();
+  const auto directories = directoriesOf(op);
+  if (const Status whole = checkMutation(*call_, op, directories); !whole) return whole.error();
+  EntryChange entries(inodes, op);
+  const auto repairs = watchRepairs(inodes.lossLedger(), op);
+  auto queued = queue();
+  if (!queued) return std::nullopt;
+  Result<Outcome> outcome = *std::move(queued);
+  isLate_ = call_->hasGivenUp();
+  updateDirectories(inodes, directories, outcome, askedAt);
+  entries.finish(&*outcome);
+  if (repairs) repairs(*outcome);
+  return outcome;
+}
+
+Task<Result<Outcome>> Mutation::execute(Identity identity, Operation op) {
+  auto& client = call_->client();
+  if (const Status begun = co_await begin(op); !begun) co_return begun.error();
   co_await awaitCallback(
       [&](auto done) { prepareLocalChange(client, identity, op, std::move(done)); });
 

@@ -2,6 +2,7 @@
 // update the cached state of the directories that they modify.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -43,6 +44,12 @@ class Mutation {
   Task<Result<Outcome>> execute(Identity identity, Operation op);
   // The same for a new inode, with the caller's umask. The outcome always has a node.
   Task<Result<Outcome>> create(CreateOp op);
+
+  // For a caller that may carry the mutation out itself, instead of execute(). EINTR: see InDoubt.
+  Task<Status> begin(const Operation& op);
+  // After begin(). Nothing: `queue` has declined, and the mutation needs another attempt.
+  std::optional<Result<Outcome>> runLocally(const Operation& op, Instant askedAt,
+                                            const std::function<std::optional<Outcome>()>& queue);
 
  private:
   const CallPtr call_;

@@ -12,6 +12,7 @@
 #include "client/cache/attribute_view.h"
 #include "client/cache/value_view.h"
 #include "client/dirops/async_dirops.h"
+#include "client/ops/local_rename.h"
 #include "client/ops/loss_checks.h"
 #include "client/ops/mutation.h"
 #include "client/ops/rename_order.h"
@@ -163,8 +164,21 @@ Task<> runMakeNode(CallPtr call, CreateOp op, Answer<Entry> answer) {
   answer(cacheMadeNode(client, op, *outcome, askedAt));
 }
 
+// A Task of its own, so that the mutation ends without waiting for the attributes.
+void answerWithNewest(Client& client, Entry entry, Answer<Entry> answer) {
+  if (entry.taken.current) return answer(std::move(entry));
+  spawn(withNewestAttributes(client, std::move(entry)), std::move(answer));
+}
+
 Task<> runLink(CallPtr call, LinkOp op, Answer<Entry> answer) {
   auto& client = call->client();
+  if (LocalRename local(call); const auto queued = co_await local.attempt(op)) {
+    if (!*queued) co_return answer(queued->error());
+    co_return answerWithNewest(client,
+                               {client.inodes().obtain(op.inode), **queued, {op.parent, op.name}},
+                               std::move(answer));
+  }
+
   const Instant askedAt = client.inodes().now();
   const Status ready = co_await prepareLink(*call, op);
   if (!ready) co_return answer(ready.error());
@@ -175,11 +189,8 @@ Task<> runLink(CallPtr call, LinkOp op, Answer<Entry> answer) {
   if (!outcome->node) co_return answer(Errno(EIO));
 
   const auto inode = client.inodes().obtain(outcome->node->attributes.inode);
-  Entry entry{
-      inode, client.inodes().takeChange(*inode, *outcome->node, askedAt), {op.parent, op.name}};
-  if (entry.taken.current) co_return answer(std::move(entry));
-  // A Task of its own, so that the mutation ends without waiting for the attributes.
-  spawn(withNewestAttributes(client, std::move(entry)), std::move(answer));
+  const auto taken = client.inodes().takeChange(*inode, *outcome->node, askedAt);
+  answerWithNewest(client, {inode, taken, {op.parent, op.name}}, std::move(answer));
 }
 
 // ---- removing entries ----
@@ -246,6 +257,7 @@ void updateCachesAfterRename(Client& client, const RenameOp& op, const Outcome& 
 template <typename Op>
 Task<> runRemoval(CallPtr call, Op op, Answer<Done> answer) {
   auto& client = call->client();
+  client.mds().hurry();  // or a file that was closed would be kept as an open one
   const FileHandles::Removal removal(client.files().handles());
   op.keepOpen = co_await inodesToKeepOpen(client, op.parent, op.name);
 
@@ -257,11 +269,32 @@ Task<> runRemoval(CallPtr call, Op op, Answer<Done> answer) {
   answer(Done{});
 }
 
+template <typename T>
+Status statusOfChange(const Result<T>& result) {
+  return result ? Status(Done{}) : result.error();
+}
+
+Task<> runUnlink(CallPtr call, UnlinkOp op, Answer<Done> answer) {
+  if (LocalRename local(call); const auto queued = co_await local.attempt(op))
+    co_return answer(statusOfChange(*queued));
+  co_await runRemoval(std::move(call), std::move(op), std::move(answer));
+}
+
+void answerRename(CallContext& call, const RenameOp& op, Status renamed,
+                  const Answer<Done>& answer) {
+  noteRenameResult(call, op, renamed);
+  answer(renamed);
+}
+
 Task<> runRename(CallPtr call, RenameOp op, Answer<Done> answer) {
   auto& client = call->client();
+  if (LocalRename local(call); const auto queued = co_await local.attempt(op))
+    co_return answerRename(*call, op, statusOfChange(*queued), answer);
+
   const Status ready = co_await prepareRename(*call, op);
   if (!ready) co_return answer(ready);
 
+  client.mds().hurry();  // or a file that was closed would be kept as an open one
   const FileHandles::Removal removal(client.files().handles());
   op.keepOpen = co_await inodesToKeepOpen(client, op.newParent, op.newName);
 
@@ -269,9 +302,7 @@ Task<> runRename(CallPtr call, RenameOp op, Answer<Done> answer) {
   Mutation mutation(call);
   const auto outcome = co_await mutation.execute(call->identity(), op);
   if (outcome) updateCachesAfterRename(client, op, *outcome, askedAt);
-  const Status renamed = outcome ? Status(Done{}) : outcome.error();
-  noteRenameResult(*call, op, renamed);
-  answer(renamed);
+  answerRename(*call, op, statusOfChange(outcome), answer);
 }
 
 }  // namespace
@@ -293,7 +324,7 @@ void link(const CallPtr& call, const LinkOp& op, Answer<Entry> answer) {
 }
 
 void unlink(const CallPtr& call, const UnlinkOp& op, Answer<Done> answer) {
-  spawn(runRemoval(call, op, std::move(answer)));
+  spawn(runUnlink(call, op, std::move(answer)));
 }
 
 void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer) {

@@ -174,24 +174,48 @@ Task<Status> preparePublication(CallContext& call, Publication& publication) {
   co_return checkPublication(call, publication);
 }
 
-}  // namespace
+Task<Status> prepareQueuedPublication(CallContext& call, Publication publication, InodeId file) {
+  Published& item = publication.items.front();
+  item.inode = file;
+  co_await untilReleased(
+      [&](const Waiter& waiter) { flushPublishedData(call.client(), item, waiter); });
+  co_return checkPublication(call, publication);
+}
 
-Task<Status> prepareRename(CallContext& call, const RenameOp& op) {
-  if (!hasPendingOrLostChanges(call.client())) co_return Done{};
+Publication publicationOf(const RenameOp& op) {
   Publication publication{.items = {{op.parent, op.name}},
                           .directories = {op.parent, op.newParent},
                           .target = {op.newParent, op.newName}};
   if (op.exchange) publication.items.push_back({op.newParent, op.newName});
+  return publication;
+}
+
+Publication publicationOf(Inodes& inodes, const LinkOp& op) {
+  return {.items = {{kNoInode, {}, op.inode}},
+          .directories = {inodes.parentOf(op.inode), op.parent},
+          .target = {op.parent, op.name}};
+}
+
+}  // namespace
+
+Task<Status> prepareRename(CallContext& call, const RenameOp& op) {
+  if (!hasPendingOrLostChanges(call.client())) co_return Done{};
+  Publication publication = publicationOf(op);
   co_return co_await preparePublication(call, publication);
 }
 
 Task<Status> prepareLink(CallContext& call, const LinkOp& op) {
   if (!hasPendingOrLostChanges(call.client())) co_return Done{};
-  const InodeId from = call.client().inodes().parentOf(op.inode);
-  Publication publication{.items = {{kNoInode, {}, op.inode}},
-                          .directories = {from, op.parent},
-                          .target = {op.parent, op.name}};
+  Publication publication = publicationOf(call.client().inodes(), op);
   co_return co_await preparePublication(call, publication);
+}
+
+Task<Status> prepareQueued(CallContext& call, const RenameOp& op, InodeId file) {
+  return prepareQueuedPublication(call, publicationOf(op), file);
+}
+
+Task<Status> prepareQueued(CallContext& call, const LinkOp& op, InodeId file) {
+  return prepareQueuedPublication(call, publicationOf(call.client().inodes(), op), file);
 }
 
 }  // namespace trainfs::client::ops

@@ -10,5 +10,9 @@ namespace trainfs::client::ops {
 // Both return when the servers have the operations that have returned, or with EIO.
 Task<Status> prepareRename(CallContext& call, const RenameOp& op);
 Task<Status> prepareLink(CallContext& call, const LinkOp& op);
+// For a rename or link of `file` that joins the queue of the earlier changes. It waits only for the
+// file's data. Read BatchQueue::failures() first.
+Task<Status> prepareQueued(CallContext& call, const RenameOp& op, InodeId file);
+Task<Status> prepareQueued(CallContext& call, const LinkOp& op, InodeId file);
 
 }  // namespace trainfs::client::ops

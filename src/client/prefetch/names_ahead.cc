@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "client/dirops/async_dirops.h"
+
 namespace trainfs::client {
 
 namespace {
@@ -47,6 +49,8 @@ void NamesAhead::lookedUp(InodeId id) {
 void NamesAhead::lookedUpAbsent(InodeId id) {
   if (!coherence_.mayCache() || !inodes_.entries().hasRoomFor(EntryPrefetchRule::kWholeEntriesMax))
     return;
+  if (AsyncDirops* dirops = mds_.asyncDirops(); dirops != nullptr && dirops->ticketFor(id) != 0)
+    return census_.missed(id);
   const size_t known = inodes_.entries().countOf(id);
   auto lock = lockRule();
   const uint32_t entries = rule_.missedAbsent(id, known);
@@ -115,6 +119,7 @@ void NamesAhead::openedOnMdt(InodeId id) {
 
 void NamesAhead::dropIdle() {
   if (*dataBytes_ >= kDataBytesMax) inodes_.dropData();
+  census_.tick();
   const auto lock = lockRule();
   rule_.tick();
 }

@@ -17,18 +17,19 @@
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
 #include "client/prefetch/entry_prefetch_rule.h"
+#include "client/prefetch/name_census.h"
 
 namespace trainfs::client {
 
 class NamesAhead {
  public:
   NamesAhead(MdsClient& mds, Inodes& inodes, Coherence& coherence)
-      : mds_(mds), inodes_(inodes), coherence_(coherence) {}
+      : mds_(mds), inodes_(inodes), coherence_(coherence), census_(mds, inodes.entries()) {}
 
   // The table lacked an entry that exists and may be cached.
   void lookedUp(InodeId directory);
   // The same for a name that does not exist. After a few of these it lists a small directory, so
-  // that creating further files there needs no lookup at the MDS.
+  // that creating further files there needs no lookup at the MDS. NameCensus takes a held one.
   void lookedUpAbsent(InodeId directory);
   // A lookup has used a prefetched entry for the first time.
   void hit(InodeId directory);
@@ -60,6 +61,7 @@ class NamesAhead {
   MdsClient& mds_;
   Inodes& inodes_;
   Coherence& coherence_;
+  NameCensus census_;
   StripedQueue<Use> uses_;
   StripedMutex mutex_;  // guards the rule
   EntryPrefetchRule rule_;

@@ -15,8 +15,8 @@ struct LostChangeRecord {
   static constexpr uint32_t kFirstVersion = 3;
 
   InodeId inode;
-  // With a name: the inode that the lost change has made, if any. Without one: the nearest inode at
-  // or above this one whose rename has failed for the loss.
+  // With a name: the inode that the lost change has made, if any, or LossLedger::kNewName.
+  // Without one: the nearest inode at or above this one whose rename has failed for the loss.
   InodeId other;
   int64_t seconds = 0;  // by BootClock
   uint8_t parts = 0;    // LossLedger::Part

@@ -50,7 +50,7 @@ class Recorded;
 
 class RecordFile {
  public:
-  static constexpr uint32_t kVersion = 4;                   // the newest; a new file has version 1
+  static constexpr uint32_t kVersion = 5;                   // the newest; a new file has version 1
   static constexpr size_t kChunkBytes = size_t{256} << 10;  // holds records of one kind
   static constexpr size_t kBytesMax = size_t{16} << 30;
 

@@ -22,6 +22,13 @@ struct HoldRecord {
     kRmdir = 5,
     kSymlink = 6,  // the target follows the name, up to a NUL or the end of the array
     kSetAttr = 7,  // `name` holds a Setting
+    // From version 5 on. A Renaming is at the end of `name`.
+    kRename = 8,  // the new name follows the old one; `permissions` is its length
+    kLink = 9,
+    kUnlinkExtra = 10,
+  };
+  struct Renaming {
+    InodeId otherDirectory, replaced;
   };
   struct Setting {
     uint32_t mask = 0, mode = 0, uid = 0, gid = 0;

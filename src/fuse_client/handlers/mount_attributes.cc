@@ -119,6 +119,10 @@ std::string features(FuseMount& mount) {
           "small writes are buffered while no other client uses the file",
           "write() returns once the OSTs have the data (see -o writeback)");
   const auto* dirops = client.mds().asyncDirops();
+  feature(text, "queued_renames",
+          dirops != nullptr && dirops->queuesRenames() && !mount.syncsDirectories(),
+          "renames and hard links of files return before the MDS replies",
+          "the parameter queued-renames is off, or the mount queues no directory operations");
   if (mount.syncsDirectories())
     line(text, "async_dirops", "no", "the mount has -o sync or -o dirsync");
   else if (dirops != nullptr && dirops->writesBehind())

@@ -60,6 +60,8 @@ void touchBatch(const View& view, const std::vector<BatchedChange>& changes) {
   for (const auto& change : changes) {
     if (change.removesInode()) touchEntry(view, change.directory, change.name);
     if (change.kind == BatchedChange::Kind::kSetAttr) touchNode(view, change.inode);
+    if (change.keepsInode()) touchEntry(view, change.directory, change.name);
+    if (change.replaced != kNoInode) touchEntry(view, change.otherDirectory, change.newName);
   }
 }
 

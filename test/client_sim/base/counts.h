@@ -18,10 +18,12 @@ inline constexpr auto kCountNames = std::to_array<std::string_view>({
     // Faults.
     "stall", "partition", "connection-reset", "eviction", "mds-restart", "mds-failover", "ost-outage",
     "refused-write", "client-crash", "client-restart", "power-cut", "killed-caller",
+    "refused-rename",
     // What follows from them.
     "recall", "session-replaced", "fenced-request", "glimpse", "reordered-reply", "early-return",
     "cached-entry", "cached-attributes", "cached-page", "forget", "lock-refused", "checkpoint",
     "shared-call-killed", "shared-call-inherited", "shared-call-repeated",
+    "queued-rename", "queued-replacement", "queued-link", "queued-unlink-of-link", "publication",
     "loss-seen", "rename-reports-loss", "change-reports-loss", "fsync-reports-loss",
     "close-reports-loss", "unmount-reports-loss", "calls", "steps"});
 // clang-format on

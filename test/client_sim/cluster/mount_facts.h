@@ -25,7 +25,7 @@ struct MountFacts {
   Cluster& cluster;
   int node = 0;
   std::array<Session, kSimulatedMdtsMax> sessions = {};
-  Moment troubleAt = 0;  // the last eviction or refused write; kNever after a power cut
+  Moment troubleAt = 0;  // the last eviction, refused write or change; kNever after a power cut
   Moment crashedAt = 0;
   bool hasRestarted = false;
   // When the mount's last unlink or rename of the inode returned; kNever if it may be in flight.
@@ -34,6 +34,7 @@ struct MountFacts {
   Duration ostsCutUntil{};
   Duration lastArrival{};  // of the requests to OSTs
   bool refusesNextWrite = false;
+  bool hasRefusedChange = false;  // in its queue, or behind it
 };
 
 }  // namespace trainfs::client_sim

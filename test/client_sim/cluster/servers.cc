@@ -11,12 +11,19 @@
 namespace trainfs::client_sim {
 namespace {
 
+bool queuesRenames = false;  // the same for all replicas
+
 void formatWithWriteBehind(mds::Txn& txn) {
   mds::setFeatureLevels(txn, {kFeatureLevelMax, kFeatureLevelMax});
   ClusterConfig config{.version = 1};
   mds::storeParameter(config, kWriteBehind.name, 1);
+  mds::storeParameter(config, kQueuedRenames.name, queuesRenames ? 1 : 0);
   mds::storeParameter(config, kReservedPort.name, 0);
   txn.put(mds::kClusterConfigKey, mds::encodeClusterConfig(config));
+}
+
+mds::RenameGuards& guardsOf(sim::Mds& server) {
+  return server.core().clients.leases.holds().guards();
 }
 
 std::string hostOf(const sim::Mds& server) {
@@ -34,6 +41,7 @@ Servers::Servers(uint16_t mdts, size_t replicas) {
     options.ostTerm = kOstTerm.count() * kj::NANOSECONDS;
     options.contentionQuiet = quiet;
   };
+  queuesRenames = chance(80);
   auto* scope = new kj::WaitScope(*new kj::EventLoop);
   world_ = new sim::World(*scope, below(UINT64_MAX), mdts, replicas, true,
                           {"127.0.0.", formatWithWriteBehind, configure});
@@ -98,6 +106,16 @@ void Servers::evict(SessionId session) {
   server->core().service.evict(found, "an administrator has asked for it");
 }
 
+void Servers::guard(InodeId file) {
+  static const std::string kStranger = "stranger";
+  if (sim::Mds* server = leader(file.birthMdt())) guardsOf(*server).add(&kStranger, file);
+}
+
+bool Servers::refusesRenameOf(InodeId file, const std::string& clientName) {
+  sim::Mds* server = leader(file.birthMdt());
+  return server != nullptr && guardsOf(*server).refusesRenameOf(file, clientName);
+}
+
 Result<bool> Servers::isValid(SessionId session, uint32_t epoch) {
   sim::Mds* server = leader(session.mdt());
   if (server == nullptr) return Errno(EAGAIN);
@@ -127,6 +145,7 @@ bool Servers::isRemoved(InodeId inode) {
 Result<InodeId> Servers::entry(InodeId directory, const std::string& name) {
   sim::Mds* server = leader(directory.birthMdt());
   if (server == nullptr) return Errno(EAGAIN);
+  if (server->core().crossMdt.promised.has(directory)) return Errno(EAGAIN);
   const auto node = mds::lookup(*server->store().snapshot(), directory, name);
   if (node) return node->attributes.inode;
   if (node.errnoOrZero() == ENOENT) return kNoInode;

@@ -37,8 +37,11 @@ class Servers final : private Stepped {
 
   void killLeader(uint16_t mdt, Duration downTime);
   void evict(SessionId session);
+  // As if a client outside the schedule had announced a lost write of the file.
+  void guard(InodeId file);
+  bool refusesRenameOf(InodeId file, const std::string& clientName);
 
-  // These fail with EAGAIN while the MDT has no leader.
+  // These fail with EAGAIN while the MDT has no leader, and entry() during a transaction.
   Result<bool> isValid(SessionId session, uint32_t epoch);
   Result<Attributes> attributes(InodeId inode);
   Result<InodeId> entry(InodeId directory, const std::string& name);  // may be kNoInode

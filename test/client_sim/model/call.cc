@@ -29,6 +29,8 @@ bool Process::Call::namesRemovedInode() const {
 
 bool Process::Call::hasCause() const {
   if (error_ == EINTR) return process_.caller_.isKilled || mount_.troubleAt == kNever;
+  // A file stays for those that have it open.
+  if (kind_.index == Counted("read").index && error_ != EIO) return mount_.mayHaveLost(0);
   if (error_ == ESTALE || error_ == ENOENT)
     return namesRemovedInode() || mount_.mayHaveLost(begunAt);
   if (error_ != EIO) return false;
@@ -70,6 +72,7 @@ bool Process::Call::end(int error, std::initializer_list<int> expected, Return r
     }
   }
   if (isDoomed_) return false;
+  process_.model_.checkPublications();
   if (error == 0) count(kind_);
   if (error == 0 && isEarly) count("early-return");
   count("calls");
@@ -90,6 +93,13 @@ void Process::Call::mayReport(Model::Row row, const Model::Scope& scope) {
 void Process::Call::buildsOn(Model::Row row, const Model::Scope& scope) {
   mayReport(row, scope);
   if (error_ == 0) process_.model_.confirm(process_.caller_, row, begunAt, scope);
+}
+
+void Process::Call::publishes(const Change& entry, InodeId inode, const Model::Scope& scope) {
+  if (error_ != 0 || isStored_) return buildsOn(Model::Row::kRename, scope);
+  buildsOn(Model::Row::kRename,
+           [&](const Change& change) { return change.fact.kind >= Fact::kCell && scope(change); });
+  process_.model_.expectPublication(entry, inode, begunAt, scope);
 }
 
 // A queued change is lost together with the earlier ones of its session.

@@ -21,6 +21,9 @@ class Process::Call {
   // These follow end().
   void buildsOn(Model::Row row, const Model::Scope& scope);
   void buildsOnEntriesOf(InodeId directory);
+  // A rename or link. If it is queued, it builds on the data now, and on the rest when it is
+  // applied.
+  void publishes(const Change& entry, InodeId inode, const Model::Scope& scope);
   // Its EIO may stand for these changes, but its success says nothing about them.
   void mayReport(Model::Row row, const Model::Scope& scope);
   void noteTouched();

@@ -116,6 +116,22 @@ void Model::observeTimes(const Attributes& attributes, Moment since) {
   }
 }
 
+// It judges only while all names of the file are certain, and none of them changes.
+void Model::observeLinks(const Attributes& file, Moment since) {
+  uint32_t links = 0;
+  if (!parents_.contains(file.inode)) return;
+  for (const auto& [fact, history] : history_) {
+    if (fact.kind != Fact::kEntry) continue;
+    const auto values = possibleValues(fact, since);
+    const auto mayLead = [&](uint64_t value) { return matches(value, file.inode.value); };
+    if (std::ranges::none_of(values, mayLead)) continue;
+    if (values != std::vector{file.inode.value}) return;
+    ++links;
+  }
+  if (links != file.links)
+    fail("stale: %lx has %u links, but should have %u", file.inode.value, file.links, links);
+}
+
 // ---- losses ----
 
 // Nothing: it is unknown. Only the writer knows the size of an open file.
@@ -146,10 +162,10 @@ bool Model::isLatest(const Change& change) {
 
 // A later change of the same fact repairs a loss. But it may also be another node that takes a lock
 // file whose holder has not been told.
-void Model::confirm(const Caller& caller, Row row, Moment since, const Scope& scope) {
+void Model::confirm(const MountFacts& mount, int pid, Row row, Moment since, const Scope& scope) {
   for (Change& change : changes_) {
-    if (change.state != kAcknowledged || change.mount != &caller.node.facts() ||
-        change.endedAt > since || isExcused(change, row, caller.pid) || !scope(change) ||
+    if (change.state != kAcknowledged || change.mount != &mount || change.endedAt > since ||
+        isExcused(change, row, pid) || !scope(change) ||
         cluster_.servers.isRemoved(change.fact.inode))
       continue;
     bool isLost = change.wasMissed && row == Row::kChange;
@@ -160,9 +176,37 @@ void Model::confirm(const Caller& caller, Row row, Moment since, const Scope& sc
     }
     if (isLost)
       fail("unreported: a %s by p%d has succeeded, but the servers lack %s = %lx",
-           kRowNames.at(static_cast<size_t>(row)), caller.pid, describe(change.fact).c_str(),
+           kRowNames.at(static_cast<size_t>(row)), pid, describe(change.fact).c_str(),
            change.value);
   }
+}
+
+void Model::confirm(const Caller& caller, Row row, Moment since, const Scope& scope) {
+  confirm(caller.node.facts(), caller.pid, row, since, scope);
+}
+
+void Model::expectPublication(const Change& entry, InodeId inode, Moment since, Scope scope) {
+  publications_.push_back({&entry, inode, since, std::move(scope)});
+  checkPublications();
+}
+
+// The store shows that it was applied only if no other change can have given the name that inode.
+void Model::checkPublications() {
+  std::erase_if(publications_, [this](const Publication& publication) {
+    const Change& entry = *publication.entry;
+    const auto isAlike = [&](const Change* other) {
+      return other != &entry && other->state != kRefused &&
+             matches(other->value, publication.inode.value);
+    };
+    if (std::ranges::any_of(history_[entry.fact], isAlike)) return true;
+    if (storedValue(entry.fact) != publication.inode.value) return false;
+    count("publication");
+    confirm(*entry.mount, entry.pid, Row::kRename, publication.since, publication.scope);
+    confirm(*entry.mount, entry.pid, Row::kChange, publication.since, [&](const Change& change) {
+      return change.fact.inode == entry.fact.inode && change.fact.kind == Fact::kEntry;
+    });
+    return true;
+  });
 }
 
 void Model::report(const Caller& caller, Row row, const Scope& scope) {

@@ -68,11 +68,16 @@ class Model {
 
   // A call that began at `since` has changed the inode's ctime, and maybe removed it.
   void noteTouched(InodeId inode, Duration since);
+  void observeLinks(const Attributes& file, Moment since);
   void observeTimes(const Attributes& attributes, Moment since);
 
   // A call that builds on the mount's changes in `scope` has succeeded, or has failed with EIO.
   void confirm(const Caller& caller, Row row, Moment since, const Scope& scope);
   void report(const Caller& caller, Row row, const Scope& scope);
+  // A rename or link may still be queued. Once the MDS has it, it must have what it builds on too:
+  // the changes in `scope`, and the earlier ones of the directory's entries.
+  void expectPublication(const Change& entry, InodeId inode, Moment since, Scope scope);
+  void checkPublications();
 
   // The inode has or has had a name there. Those in a checkpoint stay where they were made.
   void noteName(InodeId inode, InodeId directory) { parents_[inode].insert(directory); }
@@ -87,6 +92,14 @@ class Model {
     bool isRemoved;
   };
 
+  struct Publication {
+    const Change* entry;
+    InodeId inode;
+    Moment since;
+    Scope scope;
+  };
+
+  void confirm(const MountFacts& mount, int pid, Row row, Moment since, const Scope& scope);
   std::optional<uint64_t> storedValue(const Fact& fact);
   bool isLatest(const Change& change);
   std::string describe(const Fact& fact);
@@ -94,6 +107,7 @@ class Model {
   Cluster& cluster_;
   std::deque<Change> changes_;
   std::map<Fact, std::vector<Change*>> history_;
+  std::vector<Publication> publications_;
   std::multimap<InodeId, Touch> touches_;
   std::map<InodeId, std::set<InodeId>> parents_;
 };

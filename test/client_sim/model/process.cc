@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <cstdio>
 #include <cstring>
 
 #include "client_sim/model/call.h"
@@ -84,6 +85,8 @@ void Process::stat(InodeId inode) {
   if (!call.end(vfs::stat(caller_, inode, attributes)) || attributes.links == 0) return;
   if (!isMoving(call, inode)) model_.observeTimes(attributes, call.begunAt);
   observe(call, {inode, Fact::kOwner}, attributes.uid);
+  if (S_ISREG(attributes.mode) && !isMoving(call, inode) && !node().facts().mayHaveLost(0))
+    model_.observeLinks(attributes, call.begunAt);
   if (!S_ISLNK(attributes.mode)) observe(call, {inode, Fact::kMode}, attributes.mode & 077);
   if (S_ISREG(attributes.mode)) observeSize(call, inode, attributes.sizeBytes);
 }
@@ -148,15 +151,28 @@ Handle* Process::create(const Name& name) {
   return handle;
 }
 
-void Process::link(InodeId inode, const Name& name) {
-  if (lookup(name) != kNoInode) return;
+void Process::countQueued(InodeId inode) {
+  using Kind = BatchedChange::Kind;
+  const auto queued = node().queuedChanges();
+  if (queued.empty() || queued.back().inode != inode) return;
+  if (queued.back().kind == Kind::kRename) count("queued-rename");
+  if (queued.back().replaced != kNoInode) count("queued-replacement");
+  if (queued.back().kind == Kind::kLink) count("queued-link");
+  if (queued.back().kind == Kind::kUnlinkExtra) count("queued-unlink-of-link");
+}
+
+bool Process::link(InodeId inode, const Name& name) {
+  if (lookup(name) != kNoInode) return false;
   Call call(*this, "link", {name.directory, inode}, name.name);
   Change& entry = call.change(Fact::of(name), inode.value);
   const int error = vfs::link(caller_, inode, name);
-  call.end(error, {EEXIST});
+  if (error == 0) countQueued(inode);
+  call.end(error, {EEXIST}, Call::Return::kMaybeQueued);
   endCreation(call, entry, inode, error);
   call.mayReport(Row::kChange, model_.changesAround(inode));
-  call.buildsOn(Row::kRename, [&](const Change& change) { return change.fact.inode == inode; });
+  call.publishes(entry, inode,
+                 [inode](const Change& change) { return change.fact.inode == inode; });
+  return error == 0;
 }
 
 bool Process::remove(const Name& name, InodeId inode, bool isDirectory) {
@@ -165,6 +181,7 @@ bool Process::remove(const Name& name, InodeId inode, bool isDirectory) {
   call.change(Fact::of(name), 0);
   const int error =
       whileMoving({inode}, [&] { return vfs::remove(caller_, name, inode, isDirectory); });
+  if (error == 0) countQueued(inode);
   const bool isKnown =
       model_.possibleValues(Fact::of(name), call.begunAt, caller_.pid) == std::vector{inode.value};
   call.end(error, {ENOENT, ENOTEMPTY, isKnown ? ENOENT : ESTALE}, Call::Return::kMaybeQueued);
@@ -179,22 +196,29 @@ bool Process::remove(const Name& name, InodeId inode, bool isDirectory) {
 }
 
 // After a loss or an abandoned call, the names may lead to other inodes than at their lookup.
-bool Process::rename(const Name& from, const Name& to, bool exchanges) {
+bool Process::rename(const Name& from, const Name& to, unsigned flags) {
+  const bool exchanges = flags == RENAME_EXCHANGE, noReplace = flags == RENAME_NOREPLACE;
   const InodeId moved = lookup(from).value_or(kNoInode);
   const auto replaced = lookup(to);
-  if (moved == kNoInode || !replaced || moved == replaced || (exchanges && replaced == kNoInode))
+  if (moved == kNoInode || !replaced || moved == replaced || (exchanges && replaced == kNoInode) ||
+      (noReplace && replaced != kNoInode))
     return false;
   Call call(*this, exchanges ? Counted("exchange") : Counted("rename"),
             {from.directory, to.directory, *replaced, moved}, from.name + " to " + to.name);
   Change& source = call.change(Fact::of(from), kSomeValue);
   Change& target = call.change(Fact::of(to), kSomeValue);
   const int error = whileMoving({moved, *replaced}, [&] {
-    return vfs::rename(caller_, {from, to}, {moved, *replaced}, exchanges);
+    return vfs::rename(caller_, {from, to}, {moved, *replaced}, flags);
   });
+  if (error == 0) countQueued(moved);
   const bool isKnown =
       model_.possibleValues(source.fact, call.begunAt, caller_.pid) == std::vector{moved.value} &&
       model_.possibleValues(target.fact, call.begunAt, caller_.pid) == std::vector{replaced->value};
-  call.end(error, {ENOENT, ENOTEMPTY});
+  const bool mayQueue = !exchanges && from.name[0] != 'd';  // those are directories
+  call.end(error, {ENOENT, ENOTEMPTY, noReplace ? EEXIST : ENOENT},
+           mayQueue ? Call::Return::kMaybeQueued : Call::Return::kWhenStored);
+  if (noReplace && (error == 0 || error == EEXIST))
+    observe(call, target.fact, error == 0 ? 0 : kSomeValue);
   isCopyRefused_ |= error == EIO;
   // A rename that takes effect later moves whatever has the name by then.
   if (isKnown && source.state != Change::State::kInDoubt) {
@@ -212,8 +236,8 @@ bool Process::rename(const Name& from, const Name& to, bool exchanges) {
   call.buildsOnEntriesOf(to.directory);
   const auto stored = node().facts().cluster.servers.entry(to.directory, to.name);
   if (error == 0 && !isKnown && (!stored || *stored != moved)) return true;
-  call.buildsOn(Row::kRename, [&](const Change& change) {
-    return model_.isAtOrBelow(change.fact.inode, moved) ||
+  call.publishes(target, moved, [=, &model = model_](const Change& change) {
+    return model.isAtOrBelow(change.fact.inode, moved) ||
            (exchanges && change.fact.inode == replaced);
   });
   call.noteTouched();

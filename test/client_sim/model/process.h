@@ -32,9 +32,9 @@ class Process {
 
   static constexpr uint16_t kDefaultMdt = 0xffff;
   InodeId makeNode(const Name& name, uint32_t type, uint16_t mdt = kDefaultMdt);
-  void link(InodeId inode, const Name& name);
+  bool link(InodeId inode, const Name& name);
   bool remove(const Name& name, InodeId inode, bool isDirectory);
-  bool rename(const Name& from, const Name& to, bool exchanges = false);
+  bool rename(const Name& from, const Name& to, unsigned flags = 0);  // as for renameat2
   void chmod(InodeId inode);
   void chown(InodeId inode);
   void truncate(InodeId inode, size_t cells);
@@ -62,6 +62,7 @@ class Process {
   void writeShared(Handle& handle, size_t cell);
   void observeSize(const Call& call, InodeId inode, uint64_t sizeBytes);
   void endCreation(Call& call, Change& entry, InodeId made, int error);
+  void countQueued(InodeId inode);
   void setAttribute(Counted kind, Fact::Kind fact, uint64_t value, const SetAttrOp& op);
 
   Job& job_;

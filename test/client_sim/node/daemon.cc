@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "client/client.h"
+#include "client/dirops/async_dirops.h"
 #include "client/mds/mds_loop.h"
 #include "client/shared_buffers/buffer_fence.h"
 #include "client_sim/base/link.h"
@@ -110,7 +111,23 @@ class LoopDaemon final : public Daemon, private MdsLoop, private Stepped {
       inbox_ = nullptr;
       after(latency() / 10, host_, [this] { wake_->fulfill(); });
     }
+    watchRefusals();
     if (std::exchange(host_.machine->hasRun, false)) check_();
+  }
+
+  // The MDS refuses the queued rename of a file in which another client has lost a write.
+  void watchRefusals() {
+    BatchQueue& queue = client_->mds().asyncDirops()->queue();
+    if (mount_.hasRefusedChange) mount_.troubleAt = std::max(mount_.troubleAt, moment());
+    if (!queue.hasMutations()) return void(mount_.hasRefusedChange = false);
+    for (const BatchedChange& change : queue.mutations()) {
+      if (mount_.hasRefusedChange || change.kind != BatchedChange::Kind::kRename ||
+          !mount_.cluster.servers.refusesRenameOf(change.inode, "n" + std::to_string(mount_.node)))
+        continue;
+      count("refused-rename");
+      mount_.hasRefusedChange = true;
+      mount_.troubleAt = std::max(mount_.troubleAt, moment());
+    }
   }
 
   MountFacts& mount_;

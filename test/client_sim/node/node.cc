@@ -15,6 +15,10 @@ bool Node::hasQueuedChanges() {
   return !daemon_->client().mds().asyncDirops()->queue().isEmpty();
 }
 
+std::vector<BatchedChange> Node::queuedChanges() {
+  return daemon_->client().mds().asyncDirops()->queue().mutations();
+}
+
 bool Node::hasBufferedWrites() {
   return !daemon_->client().files().writeBack().isEmpty();
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "client_sim/node/daemon.h"
+#include "trainfs/protocol/batch.h"
 
 namespace trainfs::client_sim {
 
@@ -14,6 +15,7 @@ class Node {
   Kernel& kernel() { return *kernel_; }
   MountFacts& facts() { return *facts_; }
   bool hasQueuedChanges();
+  std::vector<BatchedChange> queuedChanges();
   bool hasBufferedWrites();
 
   // These block. The first two need a node without users. `judge` runs when the unmount returns,

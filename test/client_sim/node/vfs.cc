@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <cstdio>
 #include <cstring>
 
 #include "client/cache/layout_view.h"
@@ -207,10 +208,12 @@ int remove(Caller& caller, const Name& name, InodeId inode, bool isDirectory) {
 }
 
 int rename(Caller& caller, const std::array<Name, 2>& names, std::array<InodeId, 2> inodes,
-           bool exchanges) {
+           unsigned flags) {
   Kernel& kernel = caller.node.kernel();
   const auto& [from, to] = names;
-  const client::RenameOp op{from.directory, from.name, to.directory, to.name, false, exchanges};
+  const client::RenameOp op{
+      from.directory,          from.name, to.directory, to.name, flags == RENAME_NOREPLACE,
+      flags == RENAME_EXCHANGE};
   const int error =
       kernel.change(caller, {from.directory, to.directory, inodes[0], inodes[1]},
                     [&](const RequestPtr& request) { ops::rename(request, op, request->reply()); });

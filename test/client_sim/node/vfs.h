@@ -52,7 +52,7 @@ int makeNode(Caller& caller, const Name& name, uint32_t type, uint16_t mdt, Inod
 int link(Caller& caller, InodeId inode, const Name& name);
 int remove(Caller& caller, const Name& name, InodeId inode, bool isDirectory);
 int rename(Caller& caller, const std::array<Name, 2>& names, std::array<InodeId, 2> inodes,
-           bool exchanges);
+           unsigned flags);
 int setAttributes(Caller& caller, const SetAttrOp& op);
 // An empty value removes it.
 int setXattr(Caller& caller, InodeId inode, const char* name, const std::string& value);

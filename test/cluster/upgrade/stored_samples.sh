@@ -107,7 +107,8 @@ has_its_contents() {
     expect linked cat "$mnt/paged/.snapshots/last/below/link"
   fi
   if [ "$filled_at" -ge 11 ] && [[ $name == *-crashed.* ]]; then
-    expect link ls -A "$mnt/held/queued"
+    [ "$filled_at" -ge 16 ] || expect link ls -A "$mnt/held/queued"
+    [ "$filled_at" -lt 16 ] || expect $'link 1 target\nrenamed 1 kept' sort <(find "$mnt/held/queued" -mindepth 1 -printf '%f %n %l\n')
     expect target readlink "$mnt/held/queued/link"
     expect 751 stat -c %a "$mnt/held/queued"
   fi

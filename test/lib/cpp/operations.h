@@ -13,6 +13,19 @@
 
 namespace trainfs::mds {
 
+// The changes of kLevelSmallFiles.
+inline BatchOp batchOfRenames() {
+  using Kind = BatchedChange::Kind;
+  BatchOp op{.changes = {{Kind::kRename, {1}, {2}, "a", 3, 4, {5, 6}},
+                         {Kind::kLink, {1}, {2}, "c", 3, 4, {5, 6}},
+                         {Kind::kUnlinkExtra, {7}, {2}, "b", 3, 4, {5, 6}}}};
+  op.changes[0].otherDirectory = op.changes[1].otherDirectory = {7};
+  op.changes[0].newName = "b";
+  op.changes[0].replaced = {8};
+  op.changes[2].otherDirectory = {1};
+  return op;
+}
+
 inline std::vector<Operation> oneOfEachOperation() {
   using Kind = BatchedChange::Kind;
   auto layout = *striping::place(

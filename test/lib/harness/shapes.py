@@ -20,7 +20,7 @@ def up_options(mount_options, allow_write_behind=True):
     return [
         *(["--racks", "3"] if has("copies") else []),
         *(["--auth"] if has("keys") else []),
-        *(["--write-behind"] if allow_write_behind and has("write-behind") else []),
+        *(["--queued-renames"] if allow_write_behind and has("write-behind") else []),
         f"--default-layout={'progressive' if has('layout') else 'plain'}",
         "--manager" if has("manager") else "--no-manager",
         "-o",

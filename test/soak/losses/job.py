@@ -128,9 +128,9 @@ class Job:
         self.call("close", path, os.close, file)
         if self.may_wait(0.1):
             self.call("chown", path, os.chown, path, 4001, -1, value=4001)
-        if self.may_wait(0.05):
+        if self.chance(0.2):
             self.publish(path)
-        elif self.may_wait(0.05):
+        elif self.chance(0.1):
             self.call("link", link := self.name(directory, "link"), os.link, path, link, value=path)
         else:
             self.older.append(path)

@@ -8,7 +8,7 @@ import stat
 import sys
 import zlib
 from collections.abc import Iterator
-from os.path import dirname
+from os.path import basename, dirname
 from pathlib import Path
 from typing import Any
 
@@ -108,7 +108,10 @@ def silent_successes(calls: list[Call], losses: list[Call], found: Found, evicte
                 continue
             # A change that has joined the same queue is lost with it. That can leave no trace: a create and its unlink.
             has_effect = call.number not in lost_numbers and call.path in found and call.verb != "unlink"
-            if covered == {"change"} and not has_effect and call.began < evicted:
+            # So is the rename or link of a file, but that has first waited for the file's writes.
+            is_queued = basename(call.value if call.verb == "link" else call.path).startswith("file")
+            queued_rows = {"change", "rename"} if is_queued and lost.verb != "write" else {"change"}
+            if covered <= queued_rows and not has_effect and call.began < evicted:
                 continue
             if not told or covered & {"rename", "fsync"} - told:
                 yield f"{call} has succeeded, although {lost} is lost and no such call has reported it"

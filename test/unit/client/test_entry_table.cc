@@ -32,6 +32,37 @@ struct Table {
   EntryTable entries{[this](InodeId inode) { dropped.push_back(inode); }};
 };
 
+TEST_CASE("after a census, only the listed names are unknown", "[client]") {
+  Table table;
+  auto& entries = table.entries;
+  const auto change = [&](const std::string& name, std::optional<InodeId> result) {
+    entries.beginChange({kImages, name});
+    entries.endChange({kImages, name}, result, 2, 3);
+  };
+  entries.put({kImages, "absent"}, {}, 1);
+  const uint64_t census = entries.beginCensus(kImages);
+  change("made", kSample);
+  bool counts = false;
+  SECTION("it counts") {
+    counts = true;
+  }
+  SECTION("a recall cancels it") {
+    entries.recall({kImages, "other"}, 2);
+  }
+  SECTION("a change with an unknown result cancels it") {
+    change("other", std::nullopt);
+  }
+  entries.endCensus(kImages, census, {EntryTable::hashOfName("listed")});
+  CHECK(table.find(kImages, "other") == (counts ? std::optional(kNoInode) : std::nullopt));
+  CHECK(table.find(kImages, "made") == kSample);
+  CHECK_FALSE(table.find(kImages, "listed"));
+  change("made", kNoInode);
+  CHECK_FALSE(entries.isKnownEmpty(kImages));
+  change("listed", kNoInode);
+  entries.putRemoved({kImages, "listed"}, 4);
+  CHECK(table.find(kImages, "listed") == kNoInode);
+}
+
 TEST_CASE("only a lookup shows that a directory has no snapshots", "[client]") {
   Table table;
   table.entries.putEmpty(kClasses, 1);

@@ -59,4 +59,45 @@ TEST_CASE("a record of new attributes keeps its format", "[restart]") {
   }
 }
 
+// The bytes are a sample of version 5 of docs/formats/client-records.md. Never change them.
+TEST_CASE("a record of a rename keeps its format", "[restart]") {
+  const auto file = RecordFile::create();
+  HoldRecord record{.directory = {1},
+                    .inode = {2},
+                    .permissions = 3,
+                    .fact = HoldRecord::Fact{8},
+                    .nameBytes = 4,
+                    .name = {"fromnew"}};
+  record.name[244] = 5;
+  record.name[252] = 6;
+  const auto sample = RecordedChange(Recorded<HoldRecord>(file.get(), record)).change();
+  for (const auto& change : {sample, RecordedChange(file.get(), sample, 1).change()}) {
+    CHECK(change.kind == Kind::kRename);
+    CHECK(change.name == "from");
+    CHECK(change.newName == "new");
+    CHECK(change.otherDirectory == InodeId{5});
+    CHECK(change.replaced == InodeId{6});
+  }
+  CHECK(versionOf(*file) == 5);
+  for (const auto& [fact, kind] : {std::pair(9, Kind::kLink), std::pair(10, Kind::kUnlinkExtra)}) {
+    record.fact = static_cast<HoldRecord::Fact>(fact);
+    CHECK(RecordedChange(Recorded<HoldRecord>(file.get(), record)).change().kind == kind);
+  }
+}
+
+TEST_CASE("a record has the names of a rename up to their last byte", "[restart]") {
+  const auto file = RecordFile::create();
+  BatchedChange rename{.kind = Kind::kRename,
+                       .name = std::string(200, 'a'),
+                       .otherDirectory = {UINT64_MAX},
+                       .newName = std::string(44, 'b')};
+  REQUIRE(RecordedChange::fits(rename));
+  const auto read = RecordedChange(file.get(), rename, 1).change();
+  CHECK(read.name == rename.name);
+  CHECK(read.newName == rename.newName);
+  CHECK(read.otherDirectory == rename.otherDirectory);
+  rename.newName += 'b';
+  CHECK_FALSE(RecordedChange::fits(rename));
+}
+
 }  // namespace trainfs::client::recorded_change_test

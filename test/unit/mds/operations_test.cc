@@ -191,6 +191,18 @@ TEST_CASE("each operation keeps its number, level and bytes in the log") {
   }
 }
 
+TEST_CASE("the renames and links of a batch keep their level and bytes in the log") {
+  const std::string expected = expand(
+      "192701(7)020003(7)04(3)05(3)01(3)06(3)07(7)08(3)03(3)"
+      "0901(7)02(7)01(3)6103(3)04(3)05(7)06(3)07(7)01(3)6208(7)"
+      "0a01(7)02(7)01(3)6303(3)04(3)05(7)06(3)07(7)"
+      "0b07(7)02(7)01(3)6203(3)04(3)05(7)06(3)01(11)",
+      {});
+  CHECK(encodeCommand({{1}, 2, 3, {4, 5, {6}}, {7, 8}, batchOfRenames()}) == expected);
+  CHECK(encodeCommand(decodeCommand(expected)) == expected);
+  CHECK_THROWS(decodeCommand('\x18' + expected.substr(1)));
+}
+
 TEST_CASE("an operation needs a higher level only if it uses a newer field") {
   CHECK(featureLevelOf(SetAttrOp{.mask = kAddMarks}) == 7);
   CHECK(featureLevelOf(SetAttrOp{.mask = kRemoveMarks}) == 7);

@@ -75,6 +75,9 @@ struct Cluster {
       out.setDirectory(change.directory.value);
       out.setInode(change.inode.value);
       out.setName(change.name.c_str());
+      out.setOtherDirectory(change.otherDirectory.value);
+      out.setNewName(change.newName.c_str());
+      out.setReplaced(change.replaced.value);
       out.setUid(kUser);
       out.setPermissions(0640);
       out.setWriting(true);

@@ -60,7 +60,8 @@ TEST_CASE("each operation of a client survives the wire") {
 }
 
 TEST_CASE("each kind of batched change survives the wire") {
-  const auto sent = std::get<BatchOp>(oneOfEachOperation().at(BatchOp::kNumber));
+  auto sent = std::get<BatchOp>(oneOfEachOperation().at(BatchOp::kNumber));
+  for (const auto& change : batchOfRenames().changes) sent.changes.push_back(change);
   capnp::MallocMessageBuilder message;
   auto list = message.initRoot<rpc::Session::ExecuteBatchParams>().initChanges(sent.changes.size());
   for (uint32_t i = 0; i < list.size(); ++i) wire::encodeChange(sent.changes[i], list[i]);

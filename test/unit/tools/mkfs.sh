@@ -89,6 +89,7 @@ refused '--mdt or --ost' --fsname=trainfs --mdt --ost --index=0 dry
 refused '--fsname' --mdt --mgs dry
 refused 'requires feature level 11' --fsname=trainfs --mdt --mgs --write-behind --feature-level=10 dry
 refused 'only to the first MDT' --fsname=trainfs --mdt --replica --write-behind dry
+refused 'requires feature level 16' --fsname=trainfs --mdt --mgs --queued-renames --feature-level=15 dry
 refused 'fsname' --fsname=ninechars --mdt --mgs dry
 refused 'fsname' --fsname=a/b --mdt --mgs dry
 refused '--index' --fsname=trainfs --ost --mgsnode=h dry

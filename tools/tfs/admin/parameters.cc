@@ -41,7 +41,8 @@ constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
                                     {kReservedPort, ValueUnit::kNone, 1},
                                     {kScrubInterval, ValueUnit::kSeconds, kScrubIntervalDefault},
                                     {kScrubRate, ValueUnit::kMebibytes, kScrubRateDefault},
-                                    {kWriteBehind, ValueUnit::kNone, 0}};
+                                    {kWriteBehind, ValueUnit::kNone, 0},
+                                    {kQueuedRenames, ValueUnit::kNone, 0}};
 static_assert(std::size(kForms) == std::size(kParameterKinds));
 
 bool hasSlash(const std::string& word) {
@@ -124,7 +125,7 @@ bool parseAssignment(const std::string& word, ParameterValue& assignment) {
   if ((name == kQosThreshold.name || name == kRebalanceThreshold.name) && value.ends_with('%'))
     value.pop_back();
   if (name == kAutoRebalance.name || name == kHeat.name || name == kReservedPort.name ||
-      name == kWriteBehind.name || name == kBucketPrefetch.name) {
+      name == kWriteBehind.name || name == kBucketPrefetch.name || name == kQueuedRenames.name) {
     value = lowerCase(value);
     if (value == "on" || value == "yes" || value == "true") value = "1";
     if (value == "off" || value == "no" || value == "false") value = "0";
@@ -227,6 +228,8 @@ Access without a key (feature level 6):
 Mounts (feature level 11):
   write-behind=on|off    let writes and directory operations return before the servers reply; a
                          node's crash or an eviction can lose what was never synced (default: off)
+  queued-renames=on|off  with write-behind, the same for renames and hard links of files
+                         (default: off; feature level 16)
 
 Linked buckets (feature level 15):
   bucket-prefetch=on|off download files that jobs are likely to read next (default: on)

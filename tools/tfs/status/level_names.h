@@ -23,7 +23,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "directory totals, and support for large clusters",
                                               "directories that are linked to S3 buckets",
                                               "lasting detection of restored OST disks",
-                                              "protection of the last copy of linked files"};
+                                              "protection of the last copy of linked files",
+                                              "queued renames, and cheaper small files"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

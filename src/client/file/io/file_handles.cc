@@ -15,10 +15,6 @@ void FileHandles::open(InodePtr inode, bool writing, Answer<Done> answer) {
 }
 
 Task<> FileHandles::runOpen(InodePtr inode, bool writing, Answer<Done> answer) {
-  // Most readers have no release to wait for, and must not meet at the locks of the queue.
-  AsyncDirops* dirops = io_.mds.asyncDirops();
-  if (dirops != nullptr && (writing || !HandleView(*inode).isClosedAtMds()))
-    dirops->hurry(inode->id);
   if (writing) io_.writeBack.prepare(inode->id.birthMdt());
   io_.inodes.addHandle(inode, writing);
   Access access;
@@ -54,6 +50,7 @@ Task<Status> FileHandles::openForReading(const InodePtr& inode, Access& access) 
 // A writer waits for the last report of an earlier one. Only that report says that the writing has
 // ended, and only it is sent under exclusive access.
 Task<Status> FileHandles::openInTurn(const InodePtr& inode, bool writing, Access& access) {
+  if (auto* dirops = io_.mds.asyncDirops()) dirops->hurry(inode->id);
   for (;;) {
     if (writing)
       access = co_await inode->access->exclusive();

@@ -22,10 +22,7 @@ class FileHandles {
   // meanwhile, which orders them with the removal.
   class Removal {
    public:
-    explicit Removal(FileHandles& handles) : handles_(handles) {
-      handles_.io_.mds.hurry();  // or a file that was closed would be kept as an open one
-      ++handles_.removals_;
-    }
+    explicit Removal(FileHandles& handles) : handles_(handles) { ++handles_.removals_; }
     ~Removal() { --handles_.removals_; }
     Removal(const Removal&) = delete;
     Removal& operator=(const Removal&) = delete;

@@ -26,13 +26,22 @@ bool RenameGuards::hasName(InodeId inode) const {
   return record && record->attributes.links != 0;
 }
 
+bool RenameGuards::Guard::isOfOthers(const std::string& clientName) const {
+  return std::ranges::any_of(clients, [&](const auto* each) { return *each != clientName; });
+}
+
+bool RenameGuards::refusesRenameOf(InodeId file, const std::string& clientName) const {
+  const auto found = guards_.find(file);
+  return found != guards_.end() && !found->second.refused.contains(file) &&
+         found->second.isOfOthers(clientName) && hasName(file);
+}
+
 bool RenameGuards::admitRename(InodeId top, const std::string& clientName) {
   bool isAdmitted = true;
   const auto inodes = tree_.within(top);
   for (const InodeId inode : inodes) {
     Guard& guard = guards_.at(inode);
-    const bool isOthers =
-        std::ranges::any_of(guard.clients, [&](const auto* each) { return *each != clientName; });
+    const bool isOthers = guard.isOfOthers(clientName);
     if (!guard.refused.insert(top).second || !isAdmitted || !isOthers || !hasName(inode)) continue;
     isAdmitted = false;
     spdlog::warn(

@@ -24,6 +24,8 @@ class RenameGuards {
   // The guard of an inode without a name has no effect.
   bool hasName(InodeId inode) const;
 
+  // Whether admitRename() would return false for this file. It uses no error up.
+  bool refusesRenameOf(InodeId file, const std::string& clientName) const;
   // False: the rename has to fail, and the log says why. The next one of `top` is admitted. A
   // client passes its own guards, because it knows what it has lost.
   bool admitRename(InodeId top, const std::string& clientName);
@@ -32,6 +34,8 @@ class RenameGuards {
   struct Guard {
     std::set<const std::string*> clients;
     std::set<InodeId> refused;  // the inodes at or above it whose rename has failed
+
+    bool isOfOthers(const std::string& clientName) const;
   };
 
   Store& store_;

@@ -134,6 +134,7 @@ bool MutationCheck::screen(std::vector<BatchedChange>& changes) {
     change.gid = identity.gid;
     if (change.isMutation()) {
       const auto verdict = inquiry_.decide([&] {
+        if (change.keepsInode()) return checkBatchedNames(change);
         return change.changesEntry() ? checkBatchedEntry(change)
                                      : checkBatchedAttributes(change, identity);
       });
@@ -177,9 +178,9 @@ bool MutationCheck::findHeld(InodeId directory, InodeFacts& facts) {
   return true;
 }
 
-Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
-  InodeFacts directory;
-  if (!findHeld(change.directory, directory)) return {ENOLCK};
+Verdict MutationCheck::mayChangeEntries(const BatchedChange& change, InodeId id, bool removes,
+                                        InodeFacts& directory) {
+  if (!findHeld(id, directory)) return {ENOLCK};
 
   // A change has no supplementary groups.
   const auto& key = rights_.principal().key();
@@ -187,11 +188,38 @@ Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
   const Caller caller =
       isNobody ? Caller(key, {change.uid, change.gid}) : rights_.principal().caller();
   if (!caller.may(directory, kMayWrite | kMayExecute)) return kNoPermission;
-  if (change.removesInode()) {
-    const bool isSticky = (directory.attributes.mode & S_ISVTX) != 0;
-    return isSticky && !caller.owns(directory.attributes) ? kNotTheOwner : Verdict{};
-  }
+  const bool isSticky = (directory.attributes.mode & S_ISVTX) != 0;
+  return removes && isSticky && !caller.owns(directory.attributes) ? kNotTheOwner : Verdict{};
+}
+
+Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
+  InodeFacts directory;
+  const auto verdict = mayChangeEntries(change, change.directory, change.removesInode(), directory);
+  if (!verdict.isAllowed() || change.removesInode()) return verdict;
   return checkBatchedCreate(change, directory.attributes);
+}
+
+// Only the owner may link a file in a batch. apply() checks that the session holds the directories
+// of all its names, so the file is within the key's reach.
+Verdict MutationCheck::checkBatchedNames(const BatchedChange& change) {
+  using Kind = BatchedChange::Kind;
+  InodeFacts directory;
+  auto verdict = mayChangeEntries(change, change.directory, change.kind != Kind::kLink, directory);
+  if (verdict.isAllowed() && change.kind == Kind::kRename)
+    verdict = mayChangeEntries(change, change.otherDirectory, true, directory);
+  if (!verdict.isAllowed()) return verdict;
+  InodeFacts file;
+  // If the batch is sent again, a later change may have removed the file.
+  if (!findBatched(change.inode, file))
+    return change.kind == Kind::kLink ? Verdict{ENOLCK} : verdict;
+  if (change.kind == Kind::kLink) {
+    const Caller caller(rights_.principal().key(), {change.uid, change.gid});
+    return caller.owns(file.attributes) ? Verdict{} : kNotTheOwner;
+  }
+  if (S_ISDIR(file.attributes.mode)) return {EISDIR};
+  file.parent = change.otherDirectory;
+  batched_[change.inode] = std::move(file);
+  return {};
 }
 
 // The MDS notes the inode as open, or as held, before it applies the change.
@@ -200,9 +228,11 @@ Verdict MutationCheck::checkBatchedCreate(const BatchedChange& change,
   using Kind = BatchedChange::Kind;
   if (!inquiry_.isReservedForSession(change.inode)) {
     InodeFacts file;
+    const auto& holds = rights_.service().parts.leases.holds();
     const bool wasCreated = change.kind == Kind::kCreate && inquiry_.isHere(change.inode) &&
                             inquiry_.find(change.inode, file).isAllowed() &&
-                            file.parent == change.directory && S_ISREG(file.attributes.mode);
+                            holds.isHeldBy(rights_.session().id, file.parent) &&
+                            S_ISREG(file.attributes.mode);
     return wasCreated && inquiry_.grantableByMode(file) == kGrantBoth ? Verdict{} : Verdict{ENOLCK};
   }
   if (batched_.contains(change.inode)) return {ENOLCK};

@@ -30,7 +30,10 @@ class MutationCheck final : public ChangeCheck {
 
   bool findBatched(InodeId inode, InodeFacts& facts);
   bool findHeld(InodeId directory, InodeFacts& facts);
+  Verdict mayChangeEntries(const BatchedChange& change, InodeId id, bool removes,
+                           InodeFacts& directory);
   Verdict checkBatchedEntry(const BatchedChange& change);
+  Verdict checkBatchedNames(const BatchedChange& change);
   Verdict checkBatchedCreate(const BatchedChange& change, const Attributes& directory);
   Verdict checkBatchedAttributes(BatchedChange& change, const Identity& identity);
   Verdict checkBatchedReport(ReportOp& report);

@@ -343,6 +343,7 @@ kj::Promise<void> SessionRpc::holdDirectory(HoldDirectoryContext context) {
   results.setFirst(grant->first.value);
   results.setAllKinds(grant->allKinds);
   results.setForSubdirectories(grant->forSubdirectories);
+  results.setWithRenames(grant->withRenames);
   results.setRoom(grant->room);
   results.initNow().setSeconds(grant->now.seconds);
   results.getNow().setNanoseconds(grant->now.nanoseconds);

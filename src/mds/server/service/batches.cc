@@ -15,6 +15,7 @@
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/ops/state_machine.h"
+#include "trainfs/base/logging.h"
 #include "trainfs/protocol/acl_names.h"
 
 namespace trainfs::mds {
@@ -48,6 +49,18 @@ bool costsOthersTooMuch(const View& view, LeaseTable& table, SessionId session, 
 bool isStillReserved(const View& view, SessionId session, InodeId inode) {
   const auto reserved = findReservation(view, inode);
   return reserved && reserved->session == session;
+}
+
+// The client has cached the file before another one announced a loss in it. The rename then fails
+// like any change whose name leads elsewhere.
+void applyGuard(RenameGuards& guards, const Session& session, BatchedChange& rename) {
+  if (!guards.contains(rename.inode)) return;
+  if (!guards.refusesRenameOf(rename.inode, session.clientName))
+    return void(guards.admitRename(rename.inode, session.clientName));
+  spdlog::warn(
+      "the queued rename of inode {:#x} by {} is lost: another client has lost a write of it",
+      rename.inode.value, session.clientName);
+  rename.inode = kNoInode;
 }
 
 }  // namespace
@@ -119,6 +132,7 @@ void Operations::describeGrant(const HoldRequest& request, const Attributes& new
   const auto view = parts_.store.snapshot();
   grant.now = parts_.choices.now();
   grant.allKinds = admitsAllKinds(*view, request);
+  grant.withRenames = grant.allKinds && featureLevels(*view).level >= kLevelSmallFiles;
   if (!grant.allKinds || grant.layouts.empty()) return;
   grant.forSubdirectories =
       !parts_.tiers.dependsOnPaths() && (request.directory != kRootInode || !parts_.mdts.several());
@@ -200,7 +214,13 @@ InodeId Operations::holdAgainst(SessionId asker, InodeId inode) {
 // Updates the tables in the order of the changes. All of it can be repeated.
 void Operations::prepareBatch(Session& session, BatchOp& op, NamesInFlight::Hold& names) {
   auto& holds = parts_.leases.holds();
-  for (const auto& change : op.changes) {
+  const auto keepForHolders = [&](InodeId inode) {
+    names.doom(inode);
+    if (op.holders.size() > kHoldersPerBatchMax) return;
+    for (const SessionId holder : parts_.sessions.holders(inode))
+      op.holders.emplace_back(inode, holder);
+  };
+  for (auto& change : op.changes) {
     const bool isHeld = holds.isHeldBy(session.id, change.directory);
     if (change.kind == Kind::kCreate && isHeld) {
       parts_.leases.table().grantCreated(session.id, change.directory, change.name, change.inode);
@@ -212,10 +232,15 @@ void Operations::prepareBatch(Session& session, BatchOp& op, NamesInFlight::Hold
       parts_.leases.table().grantEmpty(session.id, change.inode);
       holds.add(session.id, change.inode, change.directory);
     } else if (change.removesInode() && isHeld) {
-      names.doom(change.inode);
-      if (op.holders.size() > kHoldersPerBatchMax) continue;
-      for (const SessionId holder : parts_.sessions.holders(change.inode))
-        op.holders.emplace_back(change.inode, holder);
+      keepForHolders(change.inode);
+    } else if (change.kind == Kind::kLink && isHeld) {
+      parts_.leases.table().grantCreated(session.id, change.directory, change.name, change.inode);
+    } else if (change.kind == Kind::kRename && isHeld &&
+               holds.isHeldBy(session.id, change.otherDirectory)) {
+      parts_.leases.table().grantCreated(session.id, change.otherDirectory, change.newName,
+                                         change.inode);
+      if (change.replaced != kNoInode) keepForHolders(change.replaced);
+      applyGuard(holds.guards(), session, change);
     } else if (change.kind == Kind::kRelease) {
       parts_.sessions.released(session, change.inode);
     } else if (change.kind == Kind::kReturnHold) {
@@ -238,9 +263,7 @@ Result<Node> Operations::describeReported(const Session& session, const ReportOp
 // This waits for the log alone. Other clients wait for it, with their names and claims taken.
 kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> session,
                                                  BatchRequest request) {
-  const bool needsAllKinds = std::ranges::any_of(request.changes, &BatchedChange::needsWriteBehind);
-  if (featureLevels(*parts_.store.snapshot()).level <
-      (needsAllKinds ? kLevelWriteBehind : kLevelAsyncDirops))
+  if (featureLevels(*parts_.store.snapshot()).level < featureLevelOfBatch(request.changes))
     co_return BatchReply{.error = EOPNOTSUPP};
   if (const auto access = session->access) {
     const auto check = access->beginCheck();
@@ -270,7 +293,8 @@ kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> sessio
 
   bool madeGarbage = outcome.error != 0;
   for (const auto& change : request.changes) {
-    madeGarbage |= change.kind == Kind::kUnlink;
+    madeGarbage |= change.kind == Kind::kUnlink || change.replaced != kNoInode;
+    if (change.keepsInode()) parts_.leases.holds().noteMoved(change.inode);
     const bool setsAccess = (change.attributes.mask & (kSetMode | kSetUid | kSetGid)) != 0;
     if (change.kind == Kind::kRmdir || (setsAccess && change.inode == change.directory))
       notePathChange();

@@ -73,7 +73,7 @@ struct HoldGrant {
   InodeId first;
   std::vector<Layout> layouts;
   Time now;
-  bool allKinds = false, forSubdirectories = false;
+  bool allKinds = false, forSubdirectories = false, withRenames = false;
   uint64_t room = kUnlimitedRoom;
 };
 struct BatchRequest {

@@ -49,6 +49,10 @@ void Operations::lend(const Session& session, Node& node, InodeId directory, boo
   const InodeId inode = node.attributes.inode;
   // A file without links goes when those who have it open close it, and nobody else is asked then.
   if (node.attributes.links == 0 && !isOrphanOf(session, inode)) return;
+  // The client could queue the rename of a file that it caches, and the rename has to fail.
+  if (S_ISREG(node.attributes.mode) &&
+      parts_.leases.holds().guards().refusesRenameOf(inode, session.clientName))
+    return;
   InodeId shown = directory;
   if (directory == kNoInode) {
     directory = node.parent == kNoInode ? inode : node.parent;

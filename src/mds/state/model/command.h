@@ -526,11 +526,7 @@ struct BatchOp {
   std::vector<std::pair<InodeId, SessionId>> holders;  // see UnlinkOp
 
   static constexpr uint8_t kNumber = 39;
-  FeatureLevel featureLevel() const {
-    for (const auto& change : changes)
-      if (change.needsWriteBehind()) return kLevelWriteBehind;
-    return kLevelAsyncDirops;
-  }
+  FeatureLevel featureLevel() const { return featureLevelOfBatch(changes); }
   Growth growth() const { return Growth::kNone; }
   Footprint footprint() const { return Footprint::ofService(kNoInode); }
   static void fields(auto& codec, auto& op) { codec(op.changes, op.holders); }

@@ -14,8 +14,9 @@ static_assert(kCommandBytesMax <= kStoredStringBytesMax);
 void batchedChangeFields(auto& codec, auto& change) {
   using Kind = BatchedChange::Kind;
   codec(change.kind, change.directory, change.inode);
-  const bool hasAllKinds = codec.version() >= kCommandVersion + kLevelWriteBehind;
-  codec.require(change.kind <= (hasAllKinds ? Kind::kSetAttr : Kind::kReturnHold));
+  codec.require(change.kind <= Kind::kUnlinkExtra &&
+                (!change.needsWriteBehind() ||
+                 codec.version() >= kCommandVersion + change.featureLevel()));
   if (change.changesEntry()) codec(change.name);
   if (change.isMutation()) codec(change.uid, change.gid, change.time);
   if (change.kind == Kind::kCreate) codec(change.permissions, change.writing);
@@ -24,6 +25,8 @@ void batchedChangeFields(auto& codec, auto& change) {
   if (change.kind == Kind::kSymlink) codec(change.target);
   if (auto& set = change.attributes; change.kind == Kind::kSetAttr)
     codec(set.mask, set.mode, set.uid, set.gid, set.atime, set.mtime);
+  if (change.keepsInode()) codec(change.otherDirectory);
+  if (change.kind == Kind::kRename) codec(change.newName, change.replaced);
 }
 
 template <typename... Ops>

@@ -1,6 +1,7 @@
 // Asynchronous directory operations: a session takes the hold of a directory, and later sends what
 // it has done there. Its callers already have their replies, so a change that fails does not stop
-// the rest of its batch, and no quota refuses one.
+// the rest of its batch, and no quota refuses one. Only what could destroy a good file for it fails
+// too: the later renames and links, and the unlinks after those.
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/names.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/new_inode.h"
 #include "mds/state/ops/op_run.h"
@@ -60,6 +62,12 @@ Status createReserved(const CreateOp& op, const Command& command, Txn& txn) {
   return Done{};
 }
 
+// The client has all its names in held directories, and knows what becomes of it.
+bool isPlainFile(const Attributes& inode, uint32_t links) {
+  return (S_ISREG(inode.mode) || S_ISLNK(inode.mode)) && inode.links == links &&
+         (inode.flags & kInodeMarks) == 0;
+}
+
 // Applies the changes of one batch, each as if it were a command of its own.
 class BatchRun {
  public:
@@ -69,6 +77,7 @@ class BatchRun {
   Outcome runAll() {
     for (const auto& change : op_.changes) {
       const int error = runOne(change).errnoOrZero();
+      hasFailedToPublish_ |= error != 0 && change.publishes();
       // From a batch, ESTALE says that the session is over.
       if (outcome_.error == 0) outcome_.error = error == ESTALE ? EIO : error;
     }
@@ -77,7 +86,9 @@ class BatchRun {
 
  private:
   Status runOne(const BatchedChange& change) {
-    if (change.needsWriteBehind() && !hasAllKinds(txn_)) return Errno(EOPNOTSUPP);
+    if (change.needsWriteBehind() && featureLevels(txn_).level < change.featureLevel())
+      return Errno(EOPNOTSUPP);
+    if (dependsOnFailure(change)) return Errno(ECANCELED);
     switch (change.kind) {
       case Kind::kCreate:
       case Kind::kMkdir:
@@ -89,6 +100,12 @@ class BatchRun {
         return setAttributes(change);
       case Kind::kUnlink:
         return unlink(change);
+      case Kind::kRename:
+        return rename(change);
+      case Kind::kLink:
+        return link(change);
+      case Kind::kUnlinkExtra:
+        return unlinkExtra(change);
       case Kind::kReport:
         return report(change);
       case Kind::kRelease:
@@ -98,6 +115,10 @@ class BatchRun {
         return Done{};
     }
     return Errno(EINVAL);
+  }
+
+  bool dependsOnFailure(const BatchedChange& change) const {
+    return change.publishes() ? outcome_.error != 0 : change.unlinksFile() && hasFailedToPublish_;
   }
 
   static Status statusOf(const Result<Outcome>& result) {
@@ -150,11 +171,16 @@ class BatchRun {
     return node->attributes;
   }
 
+  Holders holdersOf(InodeId inode) const {
+    Holders holders;
+    for (const auto& holder : op_.holders)
+      if (holder.first == inode) holders.push_back(holder);
+    return holders;
+  }
+
   template <typename Op>
   Status remove(const BatchedChange& change) {
-    Op op{.parent = change.directory, .name = change.name};
-    for (const auto& holder : op_.holders)
-      if (holder.first == change.inode) op.holders.push_back(holder);
+    Op op{.parent = change.directory, .name = change.name, .holders = holdersOf(change.inode)};
     return statusOf(runAny(commandFor(change, std::move(op)), txn_));
   }
 
@@ -164,6 +190,50 @@ class BatchRun {
     const bool isPlain = S_ISREG(victim->mode) || (S_ISLNK(victim->mode) && hasAllKinds(txn_));
     if (!isPlain || victim->links != 1) return Errno(ESTALE);
     return remove<UnlinkOp>(change);
+  }
+
+  // Both names must lead where the client saw them lead.
+  Status rename(const BatchedChange& change) {
+    const auto moved = victimOf(change);
+    if (!moved) return moved.error();
+    if (!holdsDirectory(txn_, command_.session, change.otherDirectory)) return Errno(ENOLCK);
+    if (!isPlainFile(*moved, 1)) return Errno(ESTALE);
+    if (change.replaced != kNoInode) {
+      const auto target = lookup(txn_, change.otherDirectory, change.newName);
+      if (!target) return target.error();
+      if (target->attributes.inode != change.replaced || !isPlainFile(target->attributes, 1))
+        return Errno(ESTALE);
+    }
+    RenameOp op{.parent = change.directory,
+                .name = change.name,
+                .newParent = change.otherDirectory,
+                .newName = change.newName,
+                .noReplace = change.replaced == kNoInode,
+                .holders = holdersOf(change.replaced)};
+    return statusOf(runAny(commandFor(change, std::move(op)), txn_));
+  }
+
+  Status link(const BatchedChange& change) {
+    if (!holdsDirectory(txn_, command_.session, change.directory)) return Errno(ENOLCK);
+    if (auto covered = checkNamesAreHeld(change.inode, 1); !covered) return covered;
+    const LinkOp op{.inode = change.inode, .parent = change.directory, .name = change.name};
+    return statusOf(runAny(commandFor(change, op), txn_));
+  }
+
+  // It never removes the last name, even if the link before it has failed.
+  Status unlinkExtra(const BatchedChange& change) {
+    if (const auto victim = victimOf(change); !victim) return victim.error();
+    if (auto covered = checkNamesAreHeld(change.inode, 2); !covered) return covered;
+    return remove<UnlinkOp>(change);
+  }
+
+  // Nothing is recalled for the new link count, so no other client may cache the file.
+  Status checkNamesAreHeld(InodeId inode, uint32_t links) {
+    const auto file = findInode(txn_, inode);
+    if (!file || !isPlainFile(file->attributes, links)) return Errno(ESTALE);
+    for (const InodeId directory : directoriesOf(txn_, inode))
+      if (!holdsDirectory(txn_, command_.session, directory)) return Errno(ENOLCK);
+    return Done{};
   }
 
   // The store never has a hold of a directory that is gone. The leader keeps its own until the
@@ -215,6 +285,7 @@ class BatchRun {
   const Command& command_;
   Txn& txn_;
   Outcome outcome_;
+  bool hasFailedToPublish_ = false;
 };
 
 }  // namespace

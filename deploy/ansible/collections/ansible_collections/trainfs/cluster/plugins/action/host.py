@@ -65,6 +65,7 @@ class ActionModule(Action):
             "allow_noise": host.allow_noise,
             "mount": host.mount(source),
             "write_behind": host.write_behind is not False,
+            "queued_renames": host.write_behind is not False and host.queued_renames is not False,
             "wait_seconds": host.wait_seconds,
         }
         # The module masks these texts in all that it returns or logs. The address of a webhook is often a secret.

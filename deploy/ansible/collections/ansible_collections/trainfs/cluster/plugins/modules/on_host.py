@@ -110,8 +110,9 @@ def begin(request: Json, secrets: Json) -> Json:
             for name in ("admin", "server", "client"):
                 keys.key_path(request["fsname"], name).unlink(missing_ok=True)
         options = ["--mgs", "--auth"]
-        if request["write_behind"] and "--write-behind" in run("mkfs.trainfs", "--help").output:
-            options.append("--write-behind")
+        for option, wanted in ("--write-behind", "write_behind"), ("--queued-renames", "queued_renames"):
+            if request[wanted] and option in run("mkfs.trainfs", "--help").output:
+                options.append(option)
         disk = disks.format_disk(disk, request["fsname"], "mdt", 0, "", options)
     serve(request["fsname"], "mds", [disk], secrets)
     return {}

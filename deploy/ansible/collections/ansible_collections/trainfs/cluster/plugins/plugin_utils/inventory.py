@@ -40,6 +40,7 @@ class Host:
     roles: set[str]
     fsname: str = "trainfs"
     write_behind: bool | None = None
+    queued_renames: bool | None = None
     wait_seconds: int = 3600
     raise_level: bool = False
     fsck: bool = True

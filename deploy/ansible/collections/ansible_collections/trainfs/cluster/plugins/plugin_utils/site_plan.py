@@ -235,12 +235,16 @@ class SitePlanner(Planner):
             for host in self.hosts
             if "oss" in host.roles
         }
-        wanted, parameters = self.common.write_behind, {}
-        if self.cluster and wanted is not None and bool(self.cluster["parameters"].get("write-behind")) != wanted:
-            if self.cluster["level"] >= 11:
-                parameters["write-behind"] = int(wanted)
+        parameters = {}
+        switches = ("write-behind", self.common.write_behind, 11), ("queued-renames", self.common.queued_renames, 16)
+        for name, wanted, level in switches:
+            if not self.cluster or wanted is None or bool(self.cluster["parameters"].get(name)) == wanted:
+                continue
+            if self.cluster["level"] >= level:
+                parameters[name] = int(wanted)
             else:
-                self.notes.add("trainfs_write_behind needs feature level 11; run site.yml again after an upgrade")
+                variable = "trainfs_" + name.replace("-", "_")
+                self.notes.add(f"{variable} needs feature level {level}; run site.yml again after an upgrade")
         agents = self.expected_agents()
         if parameters or self.plan["restarts"] or {"servers", "mount"} & set(self.plan["host_steps"]):
             what = ", ".join(f"set {name}={value}" for name, value in parameters.items())

@@ -120,6 +120,7 @@ def settings_of(kind: str) -> Callable[[Any], Json]:
 CLUSTER_VARIABLES: dict[str, Callable[[Any], Any]] = {
     "fsname": text_like(r"[A-Za-z0-9_-]{1,8}", "1 to 8 letters, digits, '_' or '-'"),
     "write_behind": switch,
+    "queued_renames": switch,
     "wait_seconds": seconds,
     "raise_level": switch,
     "fsck": switch,
