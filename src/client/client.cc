@@ -20,6 +20,7 @@
 #include "client/file/idle_opens.h"
 #include "client/heat/read_heat.h"
 #include "client/invariants.h"
+#include "client/mds/snapshot_pin.h"
 #include "client/mds/use_chains.h"
 
 namespace trainfs::client {
@@ -100,6 +101,10 @@ Client::~Client() {
   stop();
 }
 
+void Client::serveSnapshot() {
+  snapshot_ = std::make_unique<SnapshotPin>(*mds_, alarms_, records_);
+}
+
 void Client::start(UpperCache& upper, std::function<void()> onTick) {
   upper_ = &upper;
   onTick_ = std::move(onTick);
@@ -137,7 +142,8 @@ std::string Client::openDiskCache(disk::CacheOptions options, const std::string&
 }
 
 Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::seconds timeout,
-                          const std::function<void()>& whileWaiting, std::string& message) {
+                          const std::function<void()>& whileWaiting, std::string& message,
+                          const OnDirectory& onDirectory) {
   timeout += kEvictionWait;
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   InodeId directory = key().root();
@@ -194,6 +200,7 @@ Status Client::chooseRoot(const std::vector<std::string>& path, std::chrono::sec
     if (!found->node) return fail(ENOENT);
     if (!S_ISDIR(found->node->attributes.mode)) return fail(ENOTDIR);
     directory = found->node->attributes.inode;
+    if (onDirectory) onDirectory(so, found->node->attributes);
   }
   if (!notice.empty()) spdlog::info("{}", notice);
   inodes_.setRoot(directory);
@@ -230,7 +237,11 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
         "{} open files were removed by other clients while this client had no MDS session",
         removed.size());
   auto mdt = session.mdt();
-  if (adoptKey() && !hadSession_.empty()) forgetLateMutation();  // it may not see what is cached
+  if (snapshot_) snapshot_->sessionOpened(mdt, fresh);
+  if (adoptKey() && !hadSession_.empty()) {  // it may not see what is cached
+    forgetLateMutation();
+    upper_->rightsChanged();
+  }
   inodes_.renewGrants(mdt);
   if (fresh && hadSession_.contains(mdt)) coherence_.forbid();
   if (fresh) {
@@ -270,6 +281,8 @@ bool Client::adoptKey() {
 void Client::denied(uint16_t mdt) {
   if (!hadSession_.contains(mdt)) return;
   if (!lapsed_.contains(mdt)) lapsed(mdt);
+  if (snapshot_) snapshot_->denied(mdt);
+  upper_->rightsChanged();
   files_.writeBack().lose(mdt);
   if (auto* dirops = mds_->asyncDirops()) dirops->lose(mdt);
   files_.reports().loseUnreported(mdt);
@@ -444,6 +457,7 @@ void Client::delegationsLost(uint16_t mdt) {
 
 // What is kept may be any MDT's, so all have to be heard of.
 void Client::trusted(uint16_t mdt, BootClock::time_point until) {
+  if (snapshot_) snapshot_->trusted(mdt, until);
   trusted_[mdt] = until;
   coherence_.trustUntil(
       std::ranges::min_element(trusted_, {}, &decltype(trusted_)::value_type::second)->second);
@@ -468,6 +482,7 @@ void Client::tick() {
   }
   accessTimes_.tell();
   inodes_.entries().tick();
+  if (snapshot_) snapshot_->renew();
   if (onTick_) onTick_();
   namesAhead_.dropIdle();
   walkAhead_.dropIdle();

@@ -40,6 +40,7 @@ namespace trainfs::client {
 class ActivityMeter;
 class DiskCache;
 class ReadHeat;
+class SnapshotPin;
 namespace disk {
 struct CacheOptions;
 }
@@ -49,6 +50,10 @@ class Client final : private MdsEvents {
   // The keyring of `mds` also serves the data path. The client uses a grant table of its own.
   Client(const MdsClientOptions& mds, const DataClientOptions& data);
   ~Client() override;
+
+  // Makes this the client of a snapshot mount. Call it before start().
+  void serveSnapshot();
+  SnapshotPin* snapshot() { return snapshot_.get(); }  // null: it is not one
 
   // Connects to the MDS in the background; see MdsClient::waitForSession(). Call once, before any
   // operation. `upper` must outlive all calls. `onTick` runs every few seconds on a client thread.
@@ -111,8 +116,11 @@ class Client final : private MdsEvents {
   // Makes a directory the root of the mount, before there is one: `path` is the names that lead to
   // it. A path above the key's directory stands for that directory. A failure sets `message`.
   // ETIMEDOUT comes after `timeout` plus kEvictionWait. `whileWaiting` may throw to end the wait.
+  // `onDirectory` gets the whole path and the attributes of each directory on the way.
+  using OnDirectory = std::function<void(const std::string&, const Attributes&)>;
   Status chooseRoot(const std::vector<std::string>& path, std::chrono::seconds timeout,
-                    const std::function<void()>& whileWaiting, std::string& message);
+                    const std::function<void()>& whileWaiting, std::string& message,
+                    const OnDirectory& onDirectory = nullptr);
   // A healthy MDS may first have to evict a client that holds a directory of that path.
   static constexpr std::chrono::seconds kEvictionWait{30};
 
@@ -183,6 +191,7 @@ class Client final : private MdsEvents {
   std::unique_ptr<ChainDemand> demand_;
   std::unique_ptr<DataClient> data_;
   std::unique_ptr<MdsClient> mds_;
+  std::unique_ptr<SnapshotPin> snapshot_;
   AccessTimes accessTimes_;
   std::unique_ptr<ReadHeat> heat_;
   std::unique_ptr<ActivityMeter> activity_;

@@ -29,6 +29,9 @@ class UpperCache {
   virtual void extend(InodeId inode, uint64_t sizeBytes, std::function<void()> done) { done(); }
   // Drops the inode's ACLs at once, including one that a reply in flight is about to deliver.
   virtual void invalidateAcls(InodeId inode) = 0;
+  // The MDS refuses the client's key, or the key has other restrictions. An invalidateAll() goes
+  // with it, so this is only for a cache that ignores those.
+  virtual void rightsChanged() {}
 
   void invalidateAttributes(InodeId inode, std::function<void()> done) {
     invalidate({.attributes = {inode}}, std::move(done));

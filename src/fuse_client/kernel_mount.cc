@@ -103,13 +103,13 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, std::fun
   if (mounting::mountTypeAt(mountPoint_).empty() && mounting::hasEntries(mountPoint_))
     spdlog::warn("the mount hides local files in {}; a job may have written them while trainfs was "
                  "not mounted", mountPoint_);
-  if (fuse_session_mount(session_, mountPoint_.c_str()) != 0) {
+  if (!mountSession()) {
     fuse_session_destroy(session_);
     throw std::runtime_error("cannot mount on " + mountPoint_ + ": " +
                              lastComplaint("not permitted; in a container, the client needs "
                                            "CAP_SYS_ADMIN and a security profile that allows mount"));
   }
-  ownMount_ = OwnMount(mountPoint_, fuse_session_fd(session_));
+  if (!hidden_) ownMount_ = OwnMount(mountPoint_, fuse_session_fd(session_));
   attach(fuse_session_fd(session_));
   mount_.kernelFeatures().probes.add();
   serve({});
@@ -138,6 +138,15 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, MountDes
   dropUnleasedNames();
   chooseLookupCache();
   if (isConnected()) settleDevice(record.device);
+}
+
+// The kernel never caches the ACL of a FUSE root, so each path walk through it by a user other than
+// its owner sends a GETXATTR.
+bool KernelMount::mountSession() {
+  const auto mount = [this] { return fuse_session_mount(session_, mountPoint_.c_str()) == 0; };
+  if (!options_.snapshot) return mount();
+  hidden_ = std::make_unique<HiddenMount>(mountPoint_, mount);
+  return hidden_->isMounted();
 }
 
 // libfuse writes all replies through the journal. ReceiveLoop reads the requests itself.
@@ -223,7 +232,7 @@ void KernelMount::makeSession() {
   fuse_args args = FUSE_ARGS_INIT(0, nullptr);
   fuse_opt_add_arg(&args, "trainfs-client");
   fuse_opt_add_arg(&args, joined.c_str());
-  auto ops = fuseOps();
+  auto ops = fuseOps(options_.snapshot);
   session_ = fuse_session_new(&args, &ops, sizeof ops, &mount_);
   fuse_opt_free_args(&args);
   if (session_ == nullptr)
@@ -231,6 +240,12 @@ void KernelMount::makeSession() {
 }
 
 void KernelMount::settle() {
+  if (const auto hidden = std::move(hidden_)) {
+    if (const Status shown = hidden->show(); !shown)
+      throw std::runtime_error("cannot bind the snapshot to " + mountPoint_ + ": " +
+                               strerror(shown.error().code()));
+    ownMount_ = OwnMount(mountPoint_, device());
+  }
   struct stat root;
   if (stat(mountPoint_.c_str(), &root) != 0)
     throw std::runtime_error("cannot access the new mount: " + std::string(strerror(errno)));
@@ -264,7 +279,7 @@ std::string KernelMount::prepareAbort() {
 void KernelMount::dropUnleasedNames() {
   auto& records = mount_.records();
   const auto predecessor = std::to_string(records.file().generation() - 1);
-  if (options_.lookupCache == LookupCache::kAll &&
+  if (options_.lookupCache == LookupCache::kAll && !options_.snapshot &&
       records.text(TextRecord::Topic::kLeasesOnly) != predecessor)
     mount_.invalidator().dropInheritedNames();
 }
@@ -276,6 +291,7 @@ void KernelMount::chooseLookupCache() {
   auto& whyNot = mount_.kernelFeatures().whyNoNameLeases;
   whyNot =
       options_.lookupCache == LookupCache::kNone ? "-o lookupcache=none" : whyNoThreadProgress();
+  if (options_.snapshot) whyNot = "not needed: the kernel caches a snapshot without a timeout";
   if (whyNot.empty()) mount_.invalidator().leases().start();
 }
 
@@ -342,7 +358,8 @@ std::string KernelMount::describe() const {
   };
   add("read-ahead", fmt::format("{} KiB", options_.readaheadKib),
       "kernel default: ", features.whyNoReadahead);
-  add("directory entries in the kernel", "leased", "none: ", features.whyNoNameLeases);
+  add("directory entries in the kernel", "leased", options_.snapshot ? "leases " : "none: ",
+      features.whyNoNameLeases);
   add("io_uring", fmt::format("yes, {} requests per CPU", features.uringQueueDepth),
       "no: ", features.whyNoUring);
   add("restartable", "yes", "no: ", features.whyNoRestart);

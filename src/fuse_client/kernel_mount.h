@@ -8,6 +8,7 @@
 
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/kernel/receive_loop.h"
+#include "fuse_client/mount/hidden_mount.h"
 #include "fuse_client/mount/mount_options.h"
 #include "fuse_client/mount/own_mount.h"
 #include "fuse_client/restart/channel.h"
@@ -54,6 +55,7 @@ class KernelMount {
  private:
   std::string prepareUring();
   void makeSession();
+  bool mountSession();
   void attach(int device);
   void settleDevice(dev_t device);
   void settleUring();
@@ -66,6 +68,7 @@ class KernelMount {
   const std::function<void()> ended_;
   std::string mountPoint_;  // absolute
   OwnMount ownMount_;
+  std::unique_ptr<HiddenMount> hidden_;  // of a snapshot, until settle()
   fuse_session* session_ = nullptr;
   bool uring_ = false;         // asked of the kernel
   std::string readaheadFile_;  // of the kernel

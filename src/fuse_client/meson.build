@@ -20,7 +20,7 @@ pooled_new = get_option('b_sanitize') != 'none' ? [] : declare_dependency(link_a
 trainfs_client = executable('trainfs-client',
   'kernel_mount.cc', 'main.cc', 'mount_end.cc', 'mount_handover.cc', 'mount_takeover.cc', 'serving_process.cc',
   'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'kernel/invalidator.cc', 'kernel/listing_lease.cc',
-  'kernel/receive_loop.cc',
+  'kernel/receive_loop.cc', 'kernel/implicit_handles.cc', 'mount/hidden_mount.cc', 'snapshot_source.cc',
   'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'move/move_work.cc',
   'move/probe_work.cc', 'kernel/moved_directories.cc', 'restart/child_process.cc', 'restart/supervisor.cc',
   # Last, because in a unity build their names hide read(), write() and open().

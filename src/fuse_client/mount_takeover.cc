@@ -128,7 +128,7 @@ void takeOverMount(FuseMount& mount, KernelMount& kernel, bool isWary,
   RestartCall reply = restartReply(
       wasPlanned ? RestartOutcome::kRestarted : RestartOutcome::kFailed,
       wasPlanned ? "" : "a client process died during the restart, and another one has taken over");
-  reply.keptCaches = keepsCaches ? 1 : 0;
+  reply.keptCaches = keepsCaches || mount.isSnapshot() ? 1 : 0;
   const auto pause = BootClock::now().time_since_epoch() - pausedAt;
   if (wasPlanned) reply.pauseMicroseconds = pause / std::chrono::microseconds(1);
   auto settled = mount.journal().settle(kernel.device(),
@@ -144,7 +144,7 @@ void takeOverMount(FuseMount& mount, KernelMount& kernel, bool isWary,
               "version {} has taken over {} after {}: {} open files and directories, {} requests "
               "repeated, {} failed with EIO, kernel caches {}",
               clientVersion(), kernel.mountPoint(), how, handles, repeated, settled.failed,
-              keepsCaches ? "kept" : "dropped");
+              reply.keptCaches != 0 ? "kept" : "dropped");
 }
 
 }  // namespace trainfs::client

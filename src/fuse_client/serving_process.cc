@@ -19,6 +19,7 @@
 #include "fuse_client/mount_handover.h"
 #include "fuse_client/mount_takeover.h"
 #include "fuse_client/restart/restart_reply.h"
+#include "fuse_client/snapshot_source.h"
 #include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
@@ -104,6 +105,7 @@ ServingProcess::ServingProcess(MountOptions options, SupervisorLink supervisor)
       restartAsked_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 void ServingProcess::makeMount(std::shared_ptr<auth::Keyring> keyring) {
+  if (options_.snapshot) avoidReclaimDeadlock();
   setDefaultIoBackend(options_.ioBackend);
   const std::string node = options_.node.empty() ? ownHostName() : options_.node;
   auto setReadahead = [this](uint32_t kib) { return kernel_->setReadahead(kib); };
@@ -191,7 +193,11 @@ void ServingProcess::mountInKernel() {
   const auto checkStop = [] {
     if (isStopPending()) throw std::runtime_error("interrupted by a signal");
   };
-  if (const auto root = client.chooseRoot(options_.directory, timeout, checkStop, message); !root) {
+  SnapshotSource snapshot;
+  Status root = client.chooseRoot(options_.directory, timeout, checkStop, message,
+                                  std::bind_front(&SnapshotSource::noteDirectory, &snapshot));
+  if (root && options_.snapshot) root = snapshot.pin(client, timeout, checkStop, message);
+  if (!root) {
     message = "cannot mount a directory of " + options_.fsname + ": " + message;
     if (root.errnoOrZero() == ETIMEDOUT) throw ServersNotReady(message);
     throw std::runtime_error(message);

@@ -7,8 +7,12 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <random>
+#include <sstream>
+#include <thread>
 
+#include "admin/cluster/mount_attributes.h"
 #include "admin/cluster/mounts.h"
 #include "base/worker_pool.h"
 #include "striping/layout_text.h"
@@ -135,6 +139,14 @@ void Folder::mark(const std::string& name, uint32_t mark, bool remove) const {
   if (name != ".") name.copy(request.name.data(), request.name.size() - 1);
   const auto change = [&] { return ioctl(fd(), client::kChangeMarks, &request) == 0; };
   if (change() || (errno == EIO && change())) return;  // EIO: the client has crashed
+  // A client ends its session a moment after umount has returned.
+  for (auto pause = std::chrono::milliseconds(10); errno == EBUSY; pause *= 2) {
+    if (pause > std::chrono::seconds(2))
+      throw Failure(EBUSY,
+                    pathOf(name) + " is " + mountsOf(name).describe() + "; unmount it first");
+    std::this_thread::sleep_for(pause);
+    if (change()) return;
+  }
   if (errno == EOPNOTSUPP || errno == ENOTTY)
     throw LevelTooLow(EOPNOTSUPP, "snapshots need feature level 7; run `tfs upgrade`");
   if (errno == EINVAL)
@@ -145,6 +157,23 @@ void Folder::mark(const std::string& name, uint32_t mark, bool remove) const {
         EPERM,
         pathOf(name) + " is immutable, or belongs to another user or to a snapshot that root made");
   failAt("mark", pathOf(name));
+}
+
+SnapshotMounts Folder::mountsOf(const std::string& name) const {
+  SnapshotMounts mounts;
+  const auto text = readMountAttribute(procPath(name), "mounted_by");
+  std::istringstream lines(text ? *text : "");
+  lines >> mounts.count >> std::ws;
+  for (std::string client; std::getline(lines, client);) mounts.clients.push_back(client);
+  return mounts;
+}
+
+std::string SnapshotMounts::describe() const {
+  if (clients.empty()) return count == 0 ? "mounted" : "mounted with another key";
+  std::string text = "mounted at ";
+  for (const auto& client : clients) text += (&client == &clients.front() ? "" : ", ") + client;
+  if (count > clients.size()) text += " and " + std::to_string(count - clients.size()) + " more";
+  return text;
 }
 
 bool Folder::isImmutable() const {

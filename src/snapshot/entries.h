@@ -21,6 +21,14 @@ struct LevelTooLow : Failure {
   using Failure::Failure;
 };
 
+// The mounts with the option snapshot that keep a snapshot from being deleted.
+struct SnapshotMounts {
+  uint32_t count = 0;
+  std::vector<std::string> clients;  // HOST:MOUNTPOINT of some of them
+
+  std::string describe() const;  // such as "mounted at a:/data, b:/data and 7 more"
+};
+
 // An open directory. The name "." means itself.
 class Folder {
  public:
@@ -45,13 +53,14 @@ class Folder {
 
   // Only the caller can enter it. With `near`, it is on the MDT of that inode.
   Folder makePrivate(const std::string& name, std::optional<ino_t> near = std::nullopt) const;
-  // Adds or removes an InodeMark.
+  // Adds or removes an InodeMark. EBUSY: it is the seal of a snapshot that is mounted.
   void mark(const std::string& name, uint32_t mark, bool remove = false) const;
   bool isImmutable() const;
   std::optional<uint32_t> marks() const;  // nothing: the mount's client is too old to say
   // False in a snapshot by a user other than root, who owns all of it.
   bool hasTrueOwners() const;
   bool hasSnapshots() const;  // false for an ordinary entry of that name
+  SnapshotMounts mountsOf(const std::string& name) const;  // none if the client cannot say
 
  private:
   Descriptor descriptor_;

@@ -1,6 +1,7 @@
 #include "snapshot/schedule_run.h"
 
 #include <ctime>
+#include <map>
 
 #include "admin/cluster/cluster.h"
 #include "admin/health/clock_health.h"
@@ -85,12 +86,15 @@ class ScheduleRun {
     } else if (!onlyDue_) {
       report_(directory.path() + " is unchanged or empty, and needs no snapshot");
     }
+    std::map<std::string, SnapshotMounts> mounted;
     // An administrator can change or remove the schedule during a long run.
     while (const auto schedule = storedSchedule()) {
-      const auto expired = expireScheduledSnapshot(directory, schedule->keep);
+      const auto expired = expireScheduledSnapshot(directory, schedule->keep, mounted);
       if (!expired) break;
       report_("deleted " + joinPath(snapshots, *expired));
     }
+    for (const auto& [name, mounts] : mounted)
+      report_("kept " + joinPath(snapshots, name) + ", which is " + mounts.describe());
     if (ofRemains) throw Failure(ofRemains);
   }
 

@@ -88,12 +88,25 @@ std::pair<std::string, CloneTotals> createScheduledSnapshot(const Folder& direct
   return {name, createSnapshot(directory, name, true, scheduledWorkPrefix())};
 }
 
-std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep) {
-  const auto complete = completeScheduledSnapshots(directory);
-  if (complete.size() <= keep) return std::nullopt;
-  const std::string& name = complete.begin()->second;
-  deleteSnapshots(directory, {name}, scheduledWorkPrefix());
-  return name;
+std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep,
+                                                   std::map<std::string, SnapshotMounts>& mounted) {
+  for (auto left = completeScheduledSnapshots(directory); left.size() > keep;
+       left.erase(left.begin())) {
+    const std::string& name = left.begin()->second;
+    const auto isMounted = [&] {
+      auto mounts = directory.mountsOf(joinPath(kSnapshotsName, name));
+      if (mounts.count != 0) mounted[name] = std::move(mounts);
+      return mounted.contains(name);
+    };
+    if (mounted.contains(name) || isMounted()) continue;
+    try {
+      deleteSnapshots(directory, {name}, scheduledWorkPrefix());
+      return name;
+    } catch (const Failure& error) {
+      if (error.code != EBUSY || !isMounted()) throw;
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace trainfs::tfs

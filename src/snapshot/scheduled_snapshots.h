@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -21,7 +22,9 @@ bool needsScheduledSnapshot(const Folder& directory);
 std::pair<std::string, CloneTotals> createScheduledSnapshot(const Folder& directory,
                                                             uint64_t nowSeconds);
 
-// Deletes the oldest scheduled snapshot if there are more than `keep`, and returns its name.
-std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep);
+// Deletes the oldest scheduled snapshot before the last `keep`, and returns its name. It leaves
+// those that are mounted to a later run, and adds them to `mounted`.
+std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep,
+                                                   std::map<std::string, SnapshotMounts>& mounted);
 
 }  // namespace trainfs::tfs

@@ -100,6 +100,16 @@ CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool 
   }
 }
 
+// access(2) cannot tell, because it ignores the restrictions of the mount's key.
+std::optional<Folder> openIfReadable(const Folder& snapshots, const std::string& name) {
+  try {
+    return snapshots.tryOpen(name);
+  } catch (const Failure& error) {
+    if (error.code != EACCES) throw;
+    return std::nullopt;
+  }
+}
+
 }  // namespace
 
 CloneTotals createSnapshot(const Folder& directory, const std::string& name, bool perFile,
@@ -122,8 +132,7 @@ std::multimap<Time, ListedSnapshot> listSnapshots(const Folder& directory) {
   for (const auto& name : snapshots ? snapshots->list() : std::vector<std::string>()) {
     const auto status = snapshots->find(name);
     if (!status || (!isSnapshotName(name) && !name.starts_with(kUnfinishedPrefix))) continue;
-    const bool isReadable = faccessat(snapshots->fd(), name.c_str(), R_OK, AT_EACCESS) == 0;
-    const auto opened = isReadable ? snapshots->tryOpen(name) : std::nullopt;
+    const auto opened = openIfReadable(*snapshots, name);
     const bool isComplete = isSnapshotName(name) && (!opened || opened->isImmutable());
     const uint32_t marks = opened ? opened->marks().value_or(0) : 0;
     const bool isAdministrators = (marks & (kSealed | kSealedByOwner | kSealedByTenant)) == kSealed;

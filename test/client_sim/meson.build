@@ -5,7 +5,7 @@ client_sim_parts = []
 foreach name, sources : {
   'servers': ['base/link.cc', 'cluster/osts.cc', 'cluster/servers.cc'],
   'daemon': ['node/daemon.cc', 'cluster/ost_client.cc', 'node/seams.cc', 'main.cc'],
-  'kernel': ['node/kernel.cc', 'node/node.cc', 'node/vfs.cc', 'node/shared_calls.cc'],
+  'kernel': ['node/kernel.cc', 'node/node.cc', 'node/vfs.cc', 'node/shared_calls.cc', 'snapshot_story.cc'],
   'model': ['model/call.cc', 'model/model.cc', 'model/process.cc', 'schedule.cc', 'base/scheduler.cc', 'workload.cc'],
 }
   client_sim_parts += static_library('client_sim_' + name, sources, include_directories: client_sim_includes,

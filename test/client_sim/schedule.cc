@@ -1,7 +1,9 @@
 #include "client_sim/schedule.h"
 
+#include <optional>
 #include <utility>
 
+#include "client_sim/snapshot_story.h"
 #include "client_sim/workload.h"
 
 namespace trainfs::client_sim {
@@ -26,6 +28,7 @@ class Schedule {
     waitUntil("the MDTs", [this] { return cluster_.servers.areJoined(); });
     for (Node& node : nodes_) node.mount();
     workload_.prepare();
+    if (chance(20)) snapshot_.emplace(cluster_, static_cast<int>(nodes_.size())).prepare();
     work(calls * 3 / 4);  // the processes that are running then go on to their end
     for (Node& node : nodes_) {
       waitUntil("a mount", [&] { return node.admitsUsers; });
@@ -43,9 +46,10 @@ class Schedule {
  private:
   Node& anyNode() { return nodes_[below(nodes_.size())]; }
 
-  void startTask(Node& node, Action body) {
+  void startTask(Node& node, Action body) { startTask(node.machine, std::move(body)); }
+  void startTask(Host& host, Action body) {
     ++tasks_;
-    spawn(node.machine, [this, body = std::move(body)] {
+    spawn(host, [this, body = std::move(body)] {
       body();
       --tasks_;
     });
@@ -59,6 +63,7 @@ class Schedule {
         startTask(node, [this, &node, calls] {
           while (job_.calls < calls) workload_.runProcess(node);
         });
+    if (snapshot_) startTask(snapshotHost_, [this] { snapshot_->run(); });
     while (tasks_ != 0) sleepFor(100ms);
     faultsLeft_ = 0;
     job_.killPermille = 0;
@@ -133,6 +138,8 @@ class Schedule {
   std::deque<Node> nodes_;
   Job job_{Model(cluster_)};
   Workload workload_;
+  std::optional<SnapshotStory> snapshot_;
+  Host snapshotHost_;
   uint64_t faultsLeft_ = below(6);
   int tasks_ = 0;
 };

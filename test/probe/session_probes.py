@@ -179,12 +179,17 @@ def read_probes() -> list[Probe]:
         top = t.place.directory
         return t.session.call("treeStep", source=top, target=top, identity=t.session.client.identity)
 
+    def of_directory(method: str) -> Callable[[Target], dict]:
+        return lambda t: t.session.call(method, inode=t.place.directory)
+
     def totals(t: Target) -> dict:
         return t.session.call("directoryTotals", inode=t.place.directory, identity=t.session.client.identity)
 
     return [
         Probe("treeStep", May.SEE, compare_tree),
         Probe("directoryTotals", May.SEE, totals, tolerated=(errno.EPERM,)),
+        Probe("pinSnapshot", May.SEE, of_directory("pinSnapshot"), tolerated=(errno.ESTALE,)),  # It has no seal.
+        Probe("snapshotMounts", May.SEE, of_directory("snapshotMounts")),
         Probe("lookup", May.SEE, lambda t: t.session.call("lookup", **t.entry("data"))),
         Probe("getattr", May.SEE, lambda t: t.ask("getattr")),
         Probe("getattr", May.SEE, lambda t: t.ask("getattr", filling=True), "filling"),

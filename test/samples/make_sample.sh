@@ -18,6 +18,8 @@ export WORK=${WORK:-$(mktemp -d -p /var/tmp)} ROOT
 . "$ROOT/test/lib/harness/library.sh"
 # shellcheck source=test/lib/buckets/buckets.sh
 . "$ROOT/test/lib/buckets/buckets.sh"
+# shellcheck source=test/lib/harness/snapshot_mounts.sh
+. "$ROOT/test/lib/harness/snapshot_mounts.sh"
 sample=$ROOT/test/samples/${1:?NAME}.tar.gz ending=${2:?clean or crashed} upgraded=${3:-}
 [ ! -e "$sample" ] || fail "$sample exists"
 in_own_network "$(realpath "$0")" "$@"
@@ -249,6 +251,15 @@ if [requests(top, kind) for kind in kinds] != before:
     sys.exit("the tree was not queued; run this script again")
 PYTHON
 }
+# Leaves the pin of a mounted snapshot on MDT0, and its command in the log. crash_snapshot_mount ends its client.
+pin_snapshot() {
+  mount_snapshot /paged/.snapshots/last "$WORK/pinned" "key=$cluster/keys/admin.key"
+  pinning=("$(mount_detail "$WORK/pinned" supervisor_pid)" "$(mount_detail "$WORK/pinned" client_pid)")
+}
+crash_snapshot_mount() {
+  kill -KILL "${pinning[@]}"
+  umount -l "$WORK/pinned"
+}
 has_same_checkpoint() { cmp -s "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"; }
 provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
 
@@ -278,6 +289,7 @@ python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
 if [ "$ending" = crashed ]; then
   [ -n "$upgraded" ] || start_idle_session
   [ -n "$upgraded" ] || log_tree_steps
+  [ -n "$upgraded" ] || pin_snapshot
   # The client dies with a file that it is writing and one that it has unlinked.
   exec 8>"$mnt/being_written" 9>"$mnt/unlinked"
   echo orphan >&9
@@ -300,6 +312,7 @@ if [ "$ending" = crashed ]; then
   for name in mds0 mdt1 ost0 ost1 client0; do minicluster kill "$name"; done
   exec 8>&- 9>&-
   [ -n "$upgraded" ] || kill -KILL "$idler"
+  [ -n "$upgraded" ] || crash_snapshot_mount
   [ -n "$upgraded" ] || has_same_checkpoint || fail "a checkpoint came before the crash; run this script again"
 fi
 minicluster down

@@ -10,6 +10,7 @@ from . import (  # noqa: F401 (kinds)
     home_actions,
     private_actions,
     slots,
+    snapshot_actions,
     store_faults,
     streaming_actions,
     worker_actions,

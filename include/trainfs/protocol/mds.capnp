@@ -646,6 +646,16 @@ interface Session {
 
   bucketCall @40 (inode :UInt64, identity :Identity, request :Data) -> (error :UInt16, reply :Data) $Cxx.allowCancellation;
   # Request and Reply of bucket/buckets.capnp, encoded by bucket/bucket_message.h.
+
+  # ---- mounts of snapshots, from feature level 16 on (docs/design/snapshot-mounts.md) ----
+
+  pinSnapshot @41 (inode :UInt64, sealedAt :Time) -> (error :UInt16, sealedAt :Time);
+  # Keeps the seal on a directory until the session ends. It can be repeated. `sealedAt` is zero, or that of an earlier reply.
+  # ESTALE: the directory is gone, or has not been sealed ever since. EMLINK: the session has pinned another directory.
+  # EOPNOTSUPP: the feature level is too low.
+
+  snapshotMounts @42 (inode :UInt64) -> (error :UInt16, count :UInt32, clients :List(Text));
+  # The sessions that have pinned the directory, and the client names of up to 16. A restricted key gets only its own names.
 }
 
 struct ArrivedData {

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "base/server_list.h"
+#include "protocol/hidden_root.h"
 #include "trainfs/base/config.h"
 
 namespace trainfs::tfs {
@@ -36,7 +37,7 @@ std::vector<Mount> trainfsMounts(const std::vector<MountLine>& lines) {
     if (line.type != "trainfs" && line.type != "fuse.trainfs") continue;
     Mount mount = mountFrom(line.source);
     mount.point = line.mountPoint;
-    mount.root = line.root;
+    mount.root = withoutHiddenRoot(line.root);
     std::erase_if(mounts, [&](const Mount& other) { return other.point == mount.point; });
     mounts.push_back(std::move(mount));
   }

@@ -45,7 +45,11 @@ class Inodes {
   void setRoot(InodeId root) { root_ = root; }
   InodeId root() const { return root_; }
   InodeId ofNode(uint64_t node) const { return node == kRootNode ? root_ : InodeId{node}; }
-  uint64_t nodeOf(InodeId inode) const { return inode == root_ ? kRootNode : inode.value; }
+  uint64_t nodeOf(InodeId inode) const {
+    return inode == root_ && !hasHiddenRoot_ ? kRootNode : inode.value;
+  }
+  // The kernel knows the directory under its own number. Node 1 is only there to look it up in.
+  void hideRoot() { hasHiddenRoot_ = true; }
 
   RecordFile* records() const { return records_; }  // may be null
   const MountKey& key() const { return key_; }
@@ -233,6 +237,7 @@ class Inodes {
   RecordFile* const records_;
   LossLedger lossLedger_{records_};
   InodeId root_ = kRootInode;
+  bool hasHiddenRoot_ = false;
   MountKey key_;
   const std::shared_ptr<GrantTable> grants_ = std::make_shared<GrantTable>();
   std::atomic<Instant> clock_{1};

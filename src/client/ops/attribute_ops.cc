@@ -17,6 +17,7 @@
 #include "client/ops/local_attributes.h"
 #include "client/ops/loss_checks.h"
 #include "client/ops/mutation.h"
+#include "client/ops/snapshot_ops.h"
 #include "striping/directory_stripes.h"
 #include "striping/layout_text.h"
 #include "tiering/rules.h"
@@ -228,6 +229,7 @@ Status checkXattrName(std::string_view name) {
 
 void getXattr(const CallPtr& call, InodeId id, std::string name, Answer<std::string> answer) {
   auto& client = call->client();
+  answer = whileWhole(client, std::move(answer));
   auto inode = client.inodes().obtain(id);
   if (auto acl = aclNamed(name))
     return getAcl(call, inode, *acl, std::move(name), std::move(answer));
@@ -265,6 +267,7 @@ void removeXattr(const CallPtr& call, RemoveXattrOp op, Answer<Done> answer) {
 void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>> answer) {
   constexpr uint8_t kAllAcls = 0xff;
   auto& client = call->client();
+  answer = whileWhole(client, std::move(answer));
   if (isKnownAbsent(client, *client.inodes().obtain(id), kNoXattrs, kAllAcls))
     return answer(std::vector<std::string>());
   client.mds().listxattr(id, std::move(answer));
@@ -272,6 +275,7 @@ void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>
 
 void statfs(const CallPtr& call, InodeId id, Answer<FsStats> answer) {
   auto& client = call->client();
+  answer = whileWhole(client, std::move(answer));
   auto inode = client.inodes().obtain(id);
   const Attributes cached = AttributeView(*inode).lastKnown();
   // The current attributes of a file could need an OST that is down.

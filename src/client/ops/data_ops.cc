@@ -16,6 +16,7 @@
 #include "client/heat/read_heat.h"
 #include "client/ops/attribute_ops.h"
 #include "client/ops/key_access.h"
+#include "client/ops/snapshot_ops.h"
 #include "protocol/permissions.h"
 
 namespace trainfs::client::ops {
@@ -95,10 +96,12 @@ Task<std::optional<Result<ReadAhead::Parts>>> readReleased(const CallPtr& call,
                                                            const InodePtr& inode,
                                                            const ReadRequest& request) {
   auto& earlyReads = call->client().files().earlyReads();
-  // The later check takes its checksum from the buffer, which a program could change.
-  const bool isShared = request.transfer && request.transfer->isShared();
+  // The later check takes its checksum from the buffer, which a program could change. A snapshot
+  // mount could not take unverified bytes back.
+  const bool waitsForCheck =
+      (request.transfer && request.transfer->isShared()) || call->client().snapshot() != nullptr;
   const FileRange range{request.offsetBytes, request.buffer.size()};
-  const auto plan = isShared ? EarlyReadPlan{} : earlyReads.plan(*inode, range);
+  const auto plan = waitsForCheck ? EarlyReadPlan{} : earlyReads.plan(*inode, range);
   std::optional<uint64_t> missing = plan.missingOffsetBytes;
   if (plan.arrived) {
     const auto parts = co_await awaitInsideCallback<Result<ReadAhead::Parts>>([&](auto done) {
@@ -284,11 +287,18 @@ Task<Status> awaitRestore(CallPtr call, InodePtr inode, TransferPtr transfer,
   });
 }
 
+Task<Result<ReadAhead::Parts>> read(CallPtr call, const FileHandle& handle, ReadRequest request) {
+  if (call->client().snapshot() != nullptr)
+    return readInSnapshot(std::move(call), handle, std::move(request));
+  return readUnconfirmed(std::move(call), handle, std::move(request));
+}
+
 // A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
 // another client has begun to write the file. That client then has the pages recalled after each
 // write. If that cannot be arranged, the pages are dropped as soon as they have been read: the
 // invalidation waits in the kernel for the reply to the read.
-Task<Result<ReadAhead::Parts>> read(CallPtr call, const FileHandle& handle, ReadRequest request) {
+Task<Result<ReadAhead::Parts>> readUnconfirmed(CallPtr call, const FileHandle& handle,
+                                               ReadRequest request) {
   auto& client = call->client();
   const InodePtr inode = handle.inode;
   const uint32_t failedChecksAtOpen = handle.failedChecksAtOpen;
@@ -390,7 +400,8 @@ void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange ra
 
 void seek(const CallPtr& call, const InodePtr& inode, uint64_t offsetBytes, Sought sought,
           Answer<uint64_t> answer) {
-  spawn(seekAfterWriteBacks(call->client(), inode, offsetBytes, sought, std::move(answer)));
+  spawn(seekAfterWriteBacks(call->client(), inode, offsetBytes, sought,
+                            whileWhole(call->client(), std::move(answer))));
 }
 
 }  // namespace trainfs::client::ops

@@ -51,6 +51,9 @@ Task<Result<ReadAhead::Parts>> read(CallPtr call, const FileHandle& handle, Read
 void read(CallPtr call, const FileHandle& handle, ReadRequest request, auto answer) {
   spawn(read(std::move(call), handle, std::move(request)), std::move(answer));
 }
+// The same without the checks of readInSnapshot(), and only for that.
+Task<Result<ReadAhead::Parts>> readUnconfirmed(CallPtr call, const FileHandle& handle,
+                                               ReadRequest request);
 
 struct WriteSource {
   int flags = 0;                  // the descriptor's present flags: O_APPEND, O_SYNC, O_DIRECT

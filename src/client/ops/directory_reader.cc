@@ -10,6 +10,7 @@
 #include "client/cache/loss_view.h"
 #include "client/ops/local_change.h"
 #include "client/ops/loss_checks.h"
+#include "client/ops/snapshot_ops.h"
 
 namespace trainfs::client::ops {
 
@@ -63,6 +64,7 @@ void DirectoryReader::read(const CallPtr& call, Position position, Answer<Batch>
       });
     }
   }
+  if (client_.snapshot() != nullptr) answer = againUnlessWhole(call, position, std::move(answer));
   client_.accessTimes().read(directory_, flags_);
   auto next = takePrefetch(position);
   if (!next) return answerOrFetch(position, nullptr, answer);
@@ -71,6 +73,20 @@ void DirectoryReader::read(const CallPtr& call, Position position, Answer<Batch>
     if (call->hasGivenUp()) return answer(Errno(EINTR));
     self->answerOrFetch(position, arrived, answer);
   });
+}
+
+// A batch cannot wait, so this takes the place of whileWhole().
+Answer<DirectoryReader::Batch> DirectoryReader::againUnlessWhole(const CallPtr& call,
+                                                                 Position position,
+                                                                 Answer<Batch> answer) {
+  return [=, self = shared_from_this(), answer = std::move(answer)](Result<Batch> batch) {
+    SnapshotPin& pin = *call->client().snapshot();
+    if (pin.isHeld()) return answer(batch);
+    pin.confirm([=](Status whole) {
+      if (!whole) return answer(whole.error());
+      self->read(call, position, answer);
+    });
+  };
 }
 
 std::shared_ptr<PrefetchedListing> DirectoryReader::takePrefetch(Position position) {
@@ -188,7 +204,8 @@ void DirectoryReader::copyEntries(DirectorySink& sink, Position position) const 
   for (const auto& entry : entries) {
     const auto& node = entry.node;
     // Attributes that came without a delegation may have changed since the page arrived.
-    if (position.listed == Listed::kNames || node.elsewhere || node.lease == kNoInode) {
+    if (position.listed == Listed::kNames || node.elsewhere || node.lease == kNoInode ||
+        (client_.snapshot() != nullptr && isMutable(node.attributes))) {
       if (!sink.addName(entry.name.c_str(), node.attributes.inode, node.attributes.mode,
                         entry.cookie))
         return;

@@ -60,6 +60,7 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
   void inheritLossMark(uint64_t earlier);
 
  private:
+  Answer<Batch> againUnlessWhole(const CallPtr& call, Position position, Answer<Batch> answer);
   std::shared_ptr<PrefetchedListing> takePrefetch(Position position);
   void answerOrFetch(Position position, PrefetchedListing* arrived, const Answer<Batch>& answer);
   // These need mutex_.

@@ -16,6 +16,7 @@
 #include "client/ops/loss_checks.h"
 #include "client/ops/mutation.h"
 #include "client/ops/rename_order.h"
+#include "client/ops/snapshot_ops.h"
 
 namespace trainfs::client::ops {
 
@@ -309,6 +310,7 @@ Task<> runRename(CallPtr call, RenameOp op, Answer<Done> answer) {
 
 // A cache hit needs no Task.
 void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
+  answer = whileWholeAndSealed(call->client(), std::move(answer));
   if (call->client().abandonedChanges().anyMetadata())
     return spawn(lookupAfterAbandoned(call, {directory, std::move(name)}), std::move(answer));
   if (auto entry = cachedEntry(*call, directory, name)) return answer(*std::move(entry));
@@ -337,6 +339,7 @@ void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
 
 void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {
   auto& client = call->client();
+  answer = whileWhole(client, std::move(answer));
   auto inode = client.inodes().obtain(id);
   const auto cached = ValueView(*inode).linkTarget(client.coherence());
   if (cached) {

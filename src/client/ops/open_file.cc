@@ -254,6 +254,16 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
   spawn(runOpen(call, id, flags, std::move(answer)));
 }
 
+FileHandle openImplicitly(Client& client, InodeId id, int flags) {
+  auto handle = countUse(client.inodes().obtain(id), O_RDONLY);
+  client.inodes().addHandle(handle.inode, false);
+  handle.losses = LossView(*handle.inode).newMark();
+  handle.isImplicit = true;
+  hintDataOnMdt(client, *handle.inode);
+  client.heat().opened(id, flags);
+  return handle;
+}
+
 FileHandle inheritHandle(Client& client, InodeId id, int flags, uint64_t lossMark) {
   auto handle = countUse(client.inodes().obtain(id), flags);
   client.inodes().addHandle(handle.inode, handle.writing);

@@ -24,6 +24,7 @@ struct FileHandle {
   uint64_t lossesAtOpen = 0;                // Losses::count()
   std::shared_ptr<HandleUsers> users = {};  // null unless it is for writing
   uint32_t failedChecksAtOpen = 0;          // Inode::failedChecks
+  bool isImplicit = false;                  // see openImplicitly()
 };
 
 // The flag that the kernel adds for execve(2). An open with it fails with ETXTBSY while another
@@ -32,6 +33,10 @@ inline constexpr int kOpenToExecute = 040;
 
 // Ignores O_TRUNC: the caller truncates with setAttributes().
 void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer);
+
+// For a read from a snapshot mount that no open has preceded. It sends no request and checks
+// nothing.
+FileHandle openImplicitly(Client& client, InodeId id, int flags);
 
 // Restores a handle of an earlier process, without a request. `lossMark` is the value of its mark.
 FileHandle inheritHandle(Client& client, InodeId id, int flags, uint64_t lossMark);

@@ -37,7 +37,8 @@ struct ClientOptions {
   std::string keyFile;                    // empty: the default one, if it exists
 
   bool readOnly = false;
-  bool encrypt = false;  // file data too, whatever the policy says
+  bool snapshot = false;  // the directory is in a snapshot, and the kernel caches it for ever
+  bool encrypt = false;   // file data too, whatever the policy says
   bool allowOther = true;
   bool soft = false;
   uint32_t softTimeoutSeconds = 60, connectTimeoutSeconds = 10;

@@ -152,6 +152,12 @@ constexpr Option::Value kAllowsWriteBehind{kSwitch<&O::allowsWriteBehind>.parse,
                                            },
                                            copyField<&O::allowsWriteBehind>};
 
+// And nosnapshot.
+constexpr Option::Value kSnapshot{
+    kSwitch<&O::snapshot>.parse,
+    [](const Option&, const O& from) -> std::string { return from.snapshot ? "snapshot" : ""; },
+    copyField<&O::snapshot>};
+
 constexpr unsigned kRemount = Option::kRemount, kLibrary = Option::kLibrary;
 constexpr unsigned kVolume = Option::kVolume;
 
@@ -180,6 +186,10 @@ constexpr auto kOptions = std::to_array<Option>({
      .flags = kVolume, .argument = "lease|all|none",
      .help = "which directory entries the kernel caches (default: lease, which means those in "
              "use, for up to a second); all works like lease"},
+    {.name = "snapshot", .opposite = "nosnapshot", .value = kSnapshot,
+     .flags = kVolume, .title = "snapshot",
+     .help = "the source is DIR/.snapshots/NAME or below it: mount it read-only, let the kernel "
+             "cache it without limit, and keep it from being deleted"},
     {.name = "entry_cache", .value = kNumber<&O::entryCache, 1024, 1 << 30>,
      .parseInLibrary = kNumber<&O::entryCache, 0, 1 << 30>.parse,
      .flags = kLibrary | kVolume, .argument = "N",

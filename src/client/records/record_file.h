@@ -43,6 +43,7 @@ enum class RecordKind : uint8_t {
   kMove = 14,
   kLostChange = 15,
   kEarlyRead = 16,
+  kSnapshot = 17,
 };
 
 template <typename T>
@@ -98,7 +99,7 @@ class RecordFile {
   template <typename T>
   friend class Recorded;
   static constexpr unsigned kNumberBits = 42;
-  static constexpr size_t kKinds = 17;
+  static constexpr size_t kKinds = 18;
 
   struct Head;
   struct Chunk {

@@ -22,6 +22,10 @@ void replyText(fuse_req_t req, const std::string& text) {
   fuse_reply_ioctl(req, 0, &answer, sizeof answer);
 }
 
+bool isRootOfMount(fuse_req_t req, fuse_ino_t node) {
+  return inodeOf(req, node) == mountOf(req).client().inodes().root();
+}
+
 // False also for a thread outside the client's PID namespace.
 bool hasAdminCapability(int thread) {
   return ((capabilitiesOf(thread).value_or(0) >> CAP_SYS_ADMIN) & 1) != 0;
@@ -33,7 +37,7 @@ void restartClient(fuse_req_t req, fuse_ino_t node, const void* in) {
   auto request = Request::begin(req);
   auto& mount = request->mount();
   if (request->identity().uid != 0 ||
-      (node != FUSE_ROOT_ID && !hasAdminCapability(request->caller())))
+      (!isRootOfMount(req, node) && !hasAdminCapability(request->caller())))
     return request->error(EPERM);
   std::string whyNot = mount.kernelFeatures().whyNoRestart;
   if (!mount.records().file().isComplete()) whyNot = "its records have exceeded their limit";
@@ -53,7 +57,7 @@ void controlMount(fuse_req_t req, fuse_ino_t node, unsigned command, const void*
   auto& control = mountOf(req).control();
   if (command == kRestartClient && inBytes == sizeof(RestartCall) && outBytes == inBytes) {
     restartClient(req, node, in);
-  } else if (node != FUSE_ROOT_ID || outBytes != sizeof(ControlText)) {
+  } else if (!isRootOfMount(req, node) || outBytes != sizeof(ControlText)) {
     fuse_reply_err(req, ENOTTY);
   } else if (command == kGetOptions) {
     replyText(req, control.options(fuse_req_ctx(req)->uid == 0));

@@ -66,7 +66,8 @@ bool failsForStaleSize(const KernelRead& started, size_t bytes) {
 // the kernel reads a page beyond the end. True: the read is repeated after refreshSize().
 bool needsSizeRefresh(KernelRead& started, size_t bytes) {
   const size_t missing = started.read.buffer.size() - bytes;
-  if (missing == 0 || started.request->mount().sizeRefresh().isDenied()) return false;
+  auto& mount = started.request->mount();
+  if (missing == 0 || mount.isSnapshot() || mount.sizeRefresh().isDenied()) return false;
   const uint32_t settings = settingsOf(*started.file.inode);
   if (started.refreshedFor &&
       (started.refreshedFor == settings || started.request->age() >= SizeRefresh::kTimeout))

@@ -5,6 +5,7 @@
 
 #include "client/ops/directory_reader.h"
 #include "client/ops/key_access.h"
+#include "fuse_client/handlers/fuse_handle.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
@@ -24,6 +25,7 @@ void closeReader(FuseMount& mount, uint64_t number) {
 void giveReader(Request& request, InodeId directory, fuse_file_info file) {
   auto& handles = request.mount().handles();
   file.fh = handles.nextNumber();
+  file.cache_readdir = file.keep_cache = request.mount().isSnapshot();
   auto reader = std::make_shared<ops::DirectoryReader>(request.client(), directory, file.flags);
   const HandleRecord record{.handle = file.fh,
                             .inode = directory,
@@ -39,6 +41,7 @@ void giveReader(Request& request, InodeId directory, fuse_file_info file) {
 void opendir(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   const bool mayWait = mountOf(req).client().key().hasPermissionsChecked();
   auto request = Request::begin(req, mayWait);
+  if (declinesOpens(*request)) return;
   const InodeId directory = inodeOf(req, id);
   if (!ops::actsAsOtherUser(*request)) return giveReader(*request, directory, *file);
   ops::checkKeyAccess(request, directory, kMayRead, [=, info = *file](Status allowed) {
@@ -121,8 +124,11 @@ class DirReply final : public ops::DirectorySink {
 
 void readEntries(fuse_req_t req, size_t size, off_t offset, fuse_file_info* file, bool plus) {
   auto request = Request::begin(req);
+  auto& mount = request->mount();
   // If the caller is killed, the MDS may reply after the directory was closed.
-  auto reader = request->mount().handles().directory(file->fh);
+  auto reader = isImplicit(*request, *file)
+                    ? mount.implicitHandles().directory(request->inode(), request->caller())
+                    : mount.handles().directory(file->fh);
   if (!reader) return request->error(EBADF);
   auto read = [request, reader, size, offset, plus] {
     auto answer = [request, handle = reader.get(), size,

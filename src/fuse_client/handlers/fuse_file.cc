@@ -13,6 +13,7 @@ namespace {
 
 void open(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   auto request = Request::begin(req);
+  if (declinesOpens(*request)) return;
   auto reply = [request, info = *file](Result<ops::FileHandle> opened) {
     if (!opened) return request->error(opened.error().code());
     giveHandle(request, std::move(*opened), info);

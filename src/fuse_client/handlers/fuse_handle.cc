@@ -118,7 +118,24 @@ void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_inf
                              [=] { replyWithHandle(request, opened, file, nullptr); });
 }
 
+// With root squash, the key's rights depend on the caller. Cached pages do not, so only an open can
+// check them.
+bool declinesOpens(Request& request) {
+  if (!request.mount().isSnapshot() || request.client().key().needsGroups()) return false;
+  request.error(ENOSYS);
+  return true;
+}
+
+bool isImplicit(Request& request, const fuse_file_info& file) {
+  return file.fh == 0 && request.mount().isSnapshot();
+}
+
 KernelHandle* handleOf(Request& request, const fuse_file_info* file) {
+  if (isImplicit(request, *file)) {
+    const auto handle = request.mount().implicitHandles().file(request.inode(), file->flags);
+    request.uses(handle);
+    return handle.get();
+  }
   auto* handle = request.mount().handles().file(file->fh);
   if (handle == nullptr) request.error(EBADF);
   return handle;

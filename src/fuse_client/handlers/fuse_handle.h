@@ -6,6 +6,11 @@
 
 namespace trainfs::client {
 
+// True: the request is an open on a snapshot mount, and its reply has made the kernel send no more.
+bool declinesOpens(Request& request);
+// The kernel has opened the file or directory without a request.
+bool isImplicit(Request& request, const fuse_file_info& file);
+
 // Null: the handle is unknown, and the request has been refused.
 KernelHandle* handleOf(Request& request, const fuse_file_info* file);
 // For a read or write, in its handler. Null: there is none, and the request has been refused.

@@ -14,6 +14,7 @@
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
 #include "fuse_client/kernel/thread_progress.h"
+#include "protocol/hidden_root.h"
 
 namespace trainfs::client {
 
@@ -153,6 +154,8 @@ void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
   auto request = Request::begin(req);
   request->mount().movedDirectories().noteLookup(request->caller());
   const InodeId directory = inodeOf(req, parent);
+  if (parent == FUSE_ROOT_ID && request->mount().isSnapshot())
+    return name == kHiddenRootEntry ? lookUpName(request, directory, ".") : request->error(ENOENT);
   if (!ops::actsAsOtherUser(*request) || !needsSearchPermission(*request, directory, name))
     return lookUpName(request, directory, name);
   ops::checkKeyAccess(request, directory, kMayExecute,

@@ -7,6 +7,7 @@
 
 #include "client/ops/attribute_ops.h"
 #include "client/ops/namespace_ops.h"
+#include "client/ops/snapshot_ops.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
@@ -29,8 +30,7 @@ void getattr(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
   const bool hasHandle = file != nullptr;
-  client.files().attributes().getForStat(inode, [request, inode,
-                                                 hasHandle](Result<Inodes::Taken> taken) {
+  ops::getAttributes(request, inode, [request, inode, hasHandle](Result<Inodes::Taken> taken) {
     auto reply = hasHandle ? replyWithAttributes(request, inode)
                            : request->replyToStat(inode, &Request::attributes);
     if (taken && taken->estimated && (hasHandle || tgkill(getpid(), request->caller(), 0) == 0))
@@ -44,8 +44,7 @@ void statx(fuse_req_t req, fuse_ino_t id, int, int, fuse_file_info*) {
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
-  client.files().attributes().getForStat(
-      inode, request->replyToStat(inode, &Request::attributesWithBirth));
+  ops::getAttributes(request, inode, request->replyToStat(inode, &Request::attributesWithBirth));
 }
 
 SetAttrOp decodeSetAttr(InodeId inode, const struct stat& attr, int valid) {

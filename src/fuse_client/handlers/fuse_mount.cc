@@ -54,9 +54,14 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
               mds.keyring}),
       throttle_({[this] { return !client_.recalls().isEmpty(); },
                  [](int thread) { return callerState(thread).killed; }}),
-      locking_(options.locking),
+      locking_(options.snapshot && options.locking == Locking::kCluster ? Locking::kLocal
+                                                                        : options.locking),
       control_(control),
       restart_(std::move(restart)) {
+  if (options.snapshot) {
+    client_.serveSnapshot();
+    client_.inodes().hideRoot();
+  }
   client_.activity().setHooks({[this] { return facts(); }, [this] { throttle_.startAll(); }});
   client_.lostChanges().setProcessList(listProcesses);
   client_.inodes().entries().setLimit(options.entryCache);
@@ -64,7 +69,9 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
 }
 
 void FuseMount::start() {
-  client_.start(invalidator_, [this, peakInodes = size_t{0}]() mutable {
+  UpperCache& kernel = isSnapshot() ? static_cast<UpperCache&>(snapshotCache_) : invalidator_;
+  client_.start(kernel, [this, peakInodes = size_t{0}]() mutable {
+    implicitHandles_.closeIdle();
     secondTries_.dropOld();
     relay_.dropOld();
     streaming_.tick();

@@ -15,6 +15,7 @@
 #include "fuse_client/handlers/unmount_requests.h"
 #include "fuse_client/kernel/directory_offers.h"
 #include "fuse_client/kernel/handle_table.h"
+#include "fuse_client/kernel/implicit_handles.h"
 #include "fuse_client/kernel/inherited_sizes.h"
 #include "fuse_client/kernel/invalidator.h"
 #include "fuse_client/kernel/kernel_features.h"
@@ -22,6 +23,7 @@
 #include "fuse_client/kernel/resizes.h"
 #include "fuse_client/kernel/second_tries.h"
 #include "fuse_client/kernel/size_refresh.h"
+#include "fuse_client/kernel/snapshot_cache.h"
 #include "fuse_client/kernel/streaming.h"
 #include "fuse_client/kernel/told_directories.h"
 #include "fuse_client/kernel/wanted_mdts.h"
@@ -63,6 +65,7 @@ class FuseMount {
   MountRecords& records() { return records_; }
   RequestJournal& journal() { return journal_; }
   HandleTable& handles() { return handles_; }
+  ImplicitHandles& implicitHandles() { return implicitHandles_; }
   InheritedSizes& inheritedSizes() { return inheritedSizes_; }
   Resizes& resizes() { return resizes_; }
   SizeRefresh& sizeRefresh() { return sizeRefresh_; }
@@ -86,6 +89,7 @@ class FuseMount {
   UnmountRequests& unmountRequests() { return unmountRequests_; }
   Locking locking() const { return locking_; }
   bool isReadOnly() const { return readOnly_; }
+  bool isSnapshot() { return client_.snapshot() != nullptr; }  // -o snapshot
   bool syncsDirectories() const { return syncsDirectories_; }  // -o sync or -o dirsync
   bool syncsWrites() const { return syncsWrites_; }            // -o sync
   std::atomic<dev_t>& device() { return device_; }  // st_dev of its files; 0: not known yet
@@ -104,9 +108,11 @@ class FuseMount {
   MovedDirectories movedDirectories_;
   Client client_;
   HandleTable handles_{records_.file()};
+  ImplicitHandles implicitHandles_{client_};
   InheritedSizes inheritedSizes_{client_.inheritedCaches(), client_.alarms()};
   SizeRefresh sizeRefresh_;
   Invalidator invalidator_{client_.inodes(), client_.statistics()};
+  SnapshotCache snapshotCache_{invalidator_};
   const std::shared_ptr<BufferPool> buffers_;
   const std::shared_ptr<Places> transfers_ = std::make_shared<Places>(kTransfersMax);
   InterruptWatch interrupts_{inFlight_};

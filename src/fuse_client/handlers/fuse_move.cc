@@ -75,6 +75,7 @@ Status startJob(Request& request, KernelHandle& handle, const void* in) {
 void controlMoveJob(fuse_req_t req, unsigned command, fuse_file_info* file, const void* in) {
   const auto request = Request::begin(req, false);
   if (file == nullptr) return request->error(EISDIR);
+  if (isImplicit(*request, *file)) return request->error(EROFS);  // a job belongs to a descriptor
   KernelHandle* found = handleOf(*request, file);
   if (found == nullptr) return;
   KernelHandle& handle = *found;

@@ -1,12 +1,9 @@
 #include "fuse_client/handlers/fuse_ops.h"
 
 #include <spdlog/spdlog.h>
-#include <sys/utsname.h>
 
-#include <cstdio>
 #include <cstdlib>
 #include <string_view>
-#include <utility>
 
 #include "client/ops/attribute_ops.h"
 #include "fuse_client/handlers/fuse_counting.h"
@@ -47,15 +44,6 @@ constexpr Feature kForLocks[] = {{FUSE_CAP_POSIX_LOCKS, "posix_locks"},
 constexpr uint64_t kUnwanted[] = {FUSE_CAP_AUTO_INVAL_DATA, FUSE_CAP_WRITEBACK_CACHE,
                                   FUSE_CAP_ATOMIC_O_TRUNC, FUSE_CAP_SPLICE_READ,
                                   FUSE_CAP_SPLICE_WRITE};
-
-// For behavior that neither a flag nor the protocol version announces.
-bool isLinuxAtLeast(unsigned major, unsigned minor) {
-  utsname system{};
-  std::pair<unsigned, unsigned> version;
-  return uname(&system) == 0 &&
-         std::sscanf(system.release, "%u.%u", &version.first, &version.second) == 2 &&
-         version >= std::pair(major, minor);
-}
 
 // Lets tests see the client as it is on older kernels. Linux 6.9 can resend requests, but corrupts
 // its lists if their callers are killed.
@@ -126,7 +114,7 @@ void statfs(fuse_req_t req, fuse_ino_t node) {
 
 }  // namespace
 
-fuse_lowlevel_ops fuseOps() {
+fuse_lowlevel_ops fuseOps(bool ofSnapshot) {
   fuse_lowlevel_ops ops{};
   ops.init = init;
   ops.forget = forget;
@@ -142,6 +130,10 @@ fuse_lowlevel_ops fuseOps() {
   addSpaceOps(ops);
   addLockOps(ops);
   addIoctlOps(ops);
+  if (ofSnapshot) {  // libfuse replies ENOSYS, and the kernel sends no more of these
+    ops.flush = nullptr;
+    ops.fsync = ops.fsyncdir = nullptr;
+  }
   countRequests(ops);
   return ops;
 }

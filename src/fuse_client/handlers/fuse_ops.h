@@ -11,7 +11,7 @@
 
 namespace trainfs::client {
 
-fuse_lowlevel_ops fuseOps();
+fuse_lowlevel_ops fuseOps(bool ofSnapshot);
 
 // The parts of the table, one per file.
 void addLookupOps(fuse_lowlevel_ops& ops);

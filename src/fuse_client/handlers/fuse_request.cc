@@ -302,9 +302,10 @@ bool Request::succeed() {
 namespace {
 
 // How long the kernel may cache a reply, in seconds.
-double attributesTimeout(Inode& inode, const Inodes::Taken& taken,
+double attributesTimeout(FuseMount& mount, Inode& inode, const Inodes::Taken& taken,
                          const Coherence::Answering& answering) {
-  return Client::admitsAttributes(inode, taken, answering) ? Coherence::kForeverSeconds : 0.0;
+  const bool lasts = mount.isSnapshot() || Client::admitsAttributes(inode, taken, answering);
+  return lasts ? Coherence::kForeverSeconds : 0.0;
 }
 
 }  // namespace
@@ -320,7 +321,8 @@ fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& ta
   mount.toldDirectories().tell({name.directory, name.name}, isDirectory ? inode.id : kNoInode);
   if (isDirectory && name.name != "." && name.name != "..")
     mount.movedDirectories().add({name.directory, inode.id});
-  entry.attr_timeout = attributesTimeout(inode, taken, answering);
+  entry.attr_timeout = attributesTimeout(mount, inode, taken, answering);
+  if (mount.isSnapshot()) entry.entry_timeout = Coherence::kForeverSeconds;
   return entry;
 }
 
@@ -387,7 +389,11 @@ void Request::replyWithEntry(const ops::Entry& found, bool mayLease) {
 void Request::noEntry(const ToldName& name) {
   if (!claim()) return;
   mount_.toldDirectories().tell({name.directory, name.name}, kNoInode);
-  fuse_reply_err(request_, ENOENT);
+  const fuse_entry_param absent{.entry_timeout = Coherence::kForeverSeconds};
+  if (mount_.isSnapshot())
+    fuse_reply_entry(request_, &absent);
+  else
+    fuse_reply_err(request_, ENOENT);
 }
 
 bool Request::created(const ops::Entry& entry, const fuse_file_info& file,
@@ -429,7 +435,7 @@ void Request::attributes(Inode& inode, const Inodes::Taken& taken) {
   auto attributes = toStat(shown.attributes);
   inode.shownSizeBytes = shown.attributes.sizeBytes;
   Coherence::Answering answering(client().coherence());
-  fuse_reply_attr(request_, &attributes, attributesTimeout(inode, shown, answering));
+  fuse_reply_attr(request_, &attributes, attributesTimeout(mount_, inode, shown, answering));
 }
 
 void Request::attributesWithBirth(Inode& inode, const Inodes::Taken& taken) {
@@ -437,7 +443,7 @@ void Request::attributesWithBirth(Inode& inode, const Inodes::Taken& taken) {
   auto attributes = toStatx(taken.attributes);
   inode.shownSizeBytes = taken.attributes.sizeBytes;
   Coherence::Answering answering(client().coherence());
-  fuse_reply_statx(request_, 0, &attributes, attributesTimeout(inode, taken, answering));
+  fuse_reply_statx(request_, 0, &attributes, attributesTimeout(mount_, inode, taken, answering));
 }
 
 Answer<Inodes::Taken> Request::replyToStat(InodePtr inode, AttributesReply reply) {

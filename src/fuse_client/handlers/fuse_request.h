@@ -44,6 +44,7 @@ class Request final : public CallContext,
 
   FuseMount& mount() { return mount_; }
   int caller() const { return caller_; }  // thread id; 0: the kernel itself
+  InodeId inode() const { return client().inodes().ofNode(node_); }  // that it is about
   // For `tfs top`. Both only in the handler.
   const CallerPtr& chargedCaller() const { return charge_.caller; }
   void chargeTo(CallerPtr caller) { charge_.caller = std::move(caller); }
@@ -79,6 +80,8 @@ class Request final : public CallContext,
   void ignoreKill() { ignoresKill_ = true; }
   // Keeps the place until it is answered. Before any other thread knows of the request.
   void keep(Places::Place place) { place_ = std::move(place); }
+  // Keeps one of ImplicitHandles open for as long as the request lives. In the handler.
+  void uses(std::shared_ptr<void> handle) { implicitHandle_ = std::move(handle); }
 
   // Likewise for a PageUse::Held.
   void locksPages(std::shared_ptr<void> held) { pages_ = std::move(held); }
@@ -186,7 +189,7 @@ class Request final : public CallContext,
   std::atomic<bool> timedOut_{false};
   bool fills_ = false, readsAhead_ = false, isSizeCorrected_ = false;
   Places::Place place_;
-  std::shared_ptr<void> pages_;
+  std::shared_ptr<void> pages_, implicitHandle_;
   std::weak_ptr<std::byte> lentMemory_;
   int timeoutError_ = EIO;
 };

@@ -10,6 +10,7 @@
 
 #include "auth/keyring.h"
 #include "base/server_list.h"
+#include "client/mds/snapshot_pin.h"
 #include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/restart/restart_reply.h"
@@ -146,6 +147,9 @@ std::string features(FuseMount& mount) {
   line(text, "request_bytes", "-", std::to_string(kernel.maxWriteBytes));
   line(text, "readahead_bytes", "-", std::to_string(kernel.readaheadBytes));
   if (!kernel.whyNoReadahead.empty()) line(text, "readahead", "no", kernel.whyNoReadahead);
+  if (const auto* pin = client.snapshot())
+    feature(text, "snapshot", !pin->isLost(), "the mount keeps its snapshot from being deleted",
+            "it was deleted while the mount had no MDS session, or the key no longer reaches it");
   const std::string refusal = whyRefused(client);
   feature(text, "access", refusal.empty(), "the MDS has not refused this mount", refusal);
   feature(text, "caching", client.coherence().mayCache(),
@@ -181,6 +185,16 @@ void names(const RequestPtr& request, std::string_view which, size_t size) {
   auto& client = request->client();
   client.mds().names(InodeId{numbers[0]}, client.inodes().root(), after,
                      tellAs(request, size, encode));
+}
+
+// Their number, and then a name on each line.
+std::string describeMounts(const SnapshotMounts& mounts) {
+  std::string text = std::to_string(mounts.count) + "\n";
+  for (std::string name : mounts.clients) {
+    std::ranges::replace(name, '\n', ' ');
+    text += name + "\n";
+  }
+  return text;
 }
 
 void keyFile(const RequestPtr& request, size_t size) {
@@ -230,6 +244,8 @@ void mountAttribute(const RequestPtr& request, std::string_view name, size_t siz
   if (name == "key") return keyFile(request, size);
   if (name == "uuid") return client.mds().uuid(tellAs(request, size, std::identity()));
   if (name == "layout") return defaultLayout(request, size);
+  if (name == "mounted_by")
+    return listSnapshotMounts(client.mds(), request->inode(), tellAs(request, size, describeMounts));
   if (name.starts_with("names.")) return names(request, name, size);
   if (name.starts_with(kRelay)) return relay(request, name.substr(kRelay.size()), size);
   request->error(ENODATA);

@@ -1,9 +1,13 @@
 // What of the kernel's FUSE a mount uses: filled in when the kernel says hello.
 #pragma once
 
+#include <sys/utsname.h>
+
 #include <atomic>
 #include <cstdint>
+#include <cstdio>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/base/outstanding.h"
@@ -11,6 +15,15 @@
 namespace trainfs::client {
 
 inline constexpr const char* kWhyNoPassthrough = "not used, because local_reads is faster";
+
+// For behavior that neither a flag nor the protocol version announces.
+inline bool isLinuxAtLeast(unsigned major, unsigned minor) {
+  utsname system{};
+  std::pair<unsigned, unsigned> version;
+  return uname(&system) == 0 &&
+         std::sscanf(system.release, "%u.%u", &version.first, &version.second) == 2 &&
+         version >= std::pair(major, minor);
+}
 
 struct KernelFeatures {
   // A new mount already serves while KernelMount::settle() fills in the rest.

@@ -36,6 +36,7 @@ std::string mountOptionHelp() {
          "Examples:\n"
          "  mount -t trainfs mds1:/trainfs /mnt/trainfs\n"
          "  mount -t trainfs mds1:/trainfs/datasets /data -o ro,uring=auto,readahead_kb=16384\n"
+         "  mount -t trainfs mds1:/trainfs/datasets/.snapshots/v3 /data -o snapshot\n"
          "  mount -t trainfs mds1@tcp:mds2@tcp:/trainfs /mnt/trainfs -o flock,user_xattr\n"
          "  mds1:/trainfs /mnt/trainfs trainfs _netdev,nofail,bg,x-systemd.mount-timeout=infinity 0 0"
          "  (in /etc/fstab)\n";
@@ -135,6 +136,8 @@ std::string checkTogether(const MountOptions& options) {
 std::string checkRemount(const MountOptions& present, const MountOptions& wanted) {
   if (present.hasReadOnlyKey && !wanted.readOnly)
     return "the mount's key is read-only; remount with the option ro";
+  if (present.snapshot && !wanted.readOnly)
+    return "a snapshot is read-only; remount with the option ro";
   std::string first;
   for (const auto& option : optionTable())
     if (first.empty() && !option.has(Option::kRemount) &&
@@ -213,6 +216,7 @@ std::optional<MountUsage> parseMountOptions(int argc, const char* const* argv,
   for (auto& list : options.lists)
     if (auto text = parseOptionList(list, options.sloppy, options); !text.empty())
       return wrong(text);
+  options.readOnly |= options.snapshot;  // mount(8) adds rw by itself
   if (!isLogLevel(options.logLevel))
     return wrong("--log-level takes trace, debug, info, warning, error or off, not '" +
                  options.logLevel + "'");

@@ -24,6 +24,7 @@ inline constexpr auto kCountNames = std::to_array<std::string_view>({
     "cached-entry", "cached-attributes", "cached-page", "forget", "lock-refused", "checkpoint",
     "shared-call-killed", "shared-call-inherited", "shared-call-repeated",
     "queued-rename", "queued-replacement", "queued-link", "queued-unlink-of-link", "publication",
+    "snapshot-read", "deletion-refused", "pinned-again", "snapshot-lost",
     "loss-seen", "rename-reports-loss", "change-reports-loss", "fsync-reports-loss",
     "close-reports-loss", "unmount-reports-loss", "calls", "steps"});
 // clang-format on

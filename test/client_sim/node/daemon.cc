@@ -53,6 +53,7 @@ class LoopDaemon final : public Daemon, private MdsLoop, private Stepped {
     announceClient(std::as_bytes(std::span(&client_, 1)), mount, host_);
     client_.emplace(options, DataClientOptions{});
     fence_.emplace(*records_, client_->alarms());
+    if (mode == Mode::kSnapshot) client_->serveSnapshot();
     addStepped(*this);
   }
 

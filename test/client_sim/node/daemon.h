@@ -13,7 +13,7 @@ namespace trainfs::client_sim {
 
 class Daemon {
  public:
-  enum class Mode { kWriteBehind, kMountOptions, kSynchronous };
+  enum class Mode { kWriteBehind, kMountOptions, kSynchronous, kSnapshot };
 
   // It takes the records of `predecessor`, which may be null. `check` runs after each of its steps.
   static Daemon& create(MountFacts& mount, Host& machine, Mode mode, Daemon* predecessor,

@@ -10,6 +10,7 @@
 #include "client/ops/attribute_ops.h"
 #include "client/ops/data_ops.h"
 #include "client/ops/directory_reader.h"
+#include "client/ops/snapshot_ops.h"
 #include "client_sim/node/kernel.h"
 
 namespace trainfs::client_sim::vfs {
@@ -122,7 +123,7 @@ int stat(Caller& caller, InodeId id, Attributes& attributes) {
       kernel.takeAttributes(*request, *inode, taken);
     });
     auto& source = kernel.client().files().attributes();
-    source.getForStat(inode, [&source, inode, reply](const Result<Taken>& taken) {
+    ops::getAttributes(request, inode, [&source, inode, reply](const Result<Taken>& taken) {
       if (taken && taken->estimated) return source.get(inode, reply);
       reply(taken);
     });
@@ -303,6 +304,25 @@ int read(Caller& caller, Handle& handle, std::string& bytes) {
     ops::read(request, handle.file, {0, buffer, handle.flags, handle.usesPages, transfer},
               request->reply<Parts>(take));
   });
+}
+
+int readWithoutOpen(Caller& caller, InodeId inode, std::string& bytes) {
+  using Parts = client::ReadAhead::Parts;
+  Kernel& kernel = caller.node.kernel();
+  client::Client* opener = nullptr;
+  ops::FileHandle file;
+  const int error = kernel.request(caller, [&](const RequestPtr& request) {
+    opener = &request->client();
+    file = ops::openImplicitly(*opener, inode, O_RDONLY);
+    const auto transfer = makeTransfer();
+    const auto take = [&, transfer](Parts parts) {
+      for (const iovec& part : parts) bytes.append(static_cast<char*>(part.iov_base), part.iov_len);
+    };
+    const std::span buffer(transfer->memory(), 2 * kSimulatedFileBytes);
+    ops::read(request, file, {0, buffer, O_RDONLY, true, transfer}, request->reply<Parts>(take));
+  });
+  if (kernel.awaitClient() && opener == &kernel.client()) ops::close(*opener, file);
+  return error;
 }
 
 int write(Caller& caller, Handle& handle, uint64_t offsetBytes, uint64_t value) {

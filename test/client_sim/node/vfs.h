@@ -62,7 +62,8 @@ int create(Caller& caller, const Name& name, Handle*& handle);  // with O_EXCL
 int open(Caller& caller, InodeId inode, int flags, Handle*& handle);
 InodeId inodeOf(const Handle& handle);
 bool isWriting(const Handle& handle);
-int read(Caller& caller, Handle& handle, std::string& bytes);  // the whole file
+int read(Caller& caller, Handle& handle, std::string& bytes);            // the whole file
+int readWithoutOpen(Caller& caller, InodeId inode, std::string& bytes);  // on a snapshot mount
 int write(Caller& caller, Handle& handle, uint64_t offsetBytes, uint64_t value);
 int readShared(Caller& caller, Handle& handle, std::span<SharedCell> cells);
 int writeShared(Caller& caller, Handle& handle, std::span<SharedCell> cells);

@@ -9,6 +9,8 @@
 in_own_network "$0"
 # shellcheck source=test/lib/buckets/commands.sh
 . "$ROOT/test/lib/buckets/commands.sh"
+# shellcheck source=test/lib/harness/snapshot_mounts.sh
+. "$ROOT/test/lib/harness/snapshot_mounts.sh"
 other=$WORK/other
 start_bucket_server
 start_cluster 3
@@ -45,6 +47,23 @@ for key in mdt/large large; do
   s3_clear
   cmp object "$mnt/data/$key"
 done
+start_over
+
+echo "-- but not on a snapshot mount, which could not take them back"
+"$tfs" snapshot create "$mnt/data" v1 >/dev/null 2>&1
+mount_snapshot /data/.snapshots/v1 "$WORK/snap"
+s3_fault hold kind=get from=$late
+reads_right "$WORK/snap/large" 0 &
+reader=$!
+until_true 60 is_held
+reads_right "$mnt/data/.snapshots/v1/large" 0
+kill -0 $reader || fail "the snapshot mount has returned unverified bytes"
+s3_clear
+wait $reader
+cmp object "$WORK/snap/large"
+umount "$WORK/snap"
+expect_soon 0 mounts_of "$mnt/data" v1
+"$tfs" snapshot delete "$mnt/data" v1
 start_over
 
 echo "-- readers of good bytes outlast the agent and the leader"

@@ -71,6 +71,19 @@ ln -s 'data sets' "$mnt/inside"
 for path in /outside /outside/node /inside/-x,y; do refused '^InvalidArgument.*symbolic link' publish_static "$path" bad; done
 refused ^InvalidArgument publish_static /../.. bad
 refused ^NotFound publish_static /missing bad
+
+echo "a static volume with the option snapshot"
+"$tfs" snapshot create "$dataset" v1 >/dev/null
+"$tfs" snapshot create "$dataset" v2 >/dev/null
+for _ in 1 2; do flags=snapshot succeeds publish_static '/data sets/-x,y/.snapshots/v1' pinned; done
+expect labels cat "$pods/pinned/labels"
+expect healthy condition pinned
+refused 'Read-only file system' touch "$pods/pinned/new"
+grep -q 'complete and mounted at' <("$tfs" snapshot list "$dataset") || fail "the volume does not keep its snapshot"
+flags=snapshot refused ^AlreadyExists publish_static '/data sets/-x,y/.snapshots/v2' pinned
+flags=snapshot refused 'not in a complete snapshot' publish_static '/data sets/-x,y' bad
+flags=snapshot=on refused '^InvalidArgument.*takes no value' publish_static '/data sets/-x,y/.snapshots/v1' bad
+succeeds unpublish pinned
 refused ^NotFound publish "$(id_of ../../outside)" bad
 refused ^NotFound expand dataset 40
 [ ! -e "$pods/bad" ] || fail "a refused call left its target"

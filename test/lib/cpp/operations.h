@@ -138,7 +138,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           PinOriginsOp{origin, {{1}, {2}}},
           AdoptOp{{1}, origin, 2, true, true, 3},
           BeginFillsOp{{BeginFillOp{{1}, origin, {2}, layout}}},
-          EndFillsOp{{EndedFill{{{1}, {2}, origin}, 3}}}};
+          EndFillsOp{{EndedFill{{{1}, {2}, origin}, 3}}},
+          PinSnapshotOp{{1}, {2}, {3, 4}}};
 }
 
 }  // namespace trainfs::mds

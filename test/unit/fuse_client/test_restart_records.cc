@@ -11,6 +11,7 @@
 
 #include "client/cache/loss_ledger.h"
 #include "client/file/held_locks.h"
+#include "client/mds/snapshot_pin.h"
 #include "client/records/records.h"
 #include "fuse_client/restart/channel.h"
 #include "fuse_client/restart/request_journal.h"
@@ -91,6 +92,15 @@ T onlyRecord(RecordFile& file) {
   const auto records = file.take<T>();
   REQUIRE(records.size() == 1);
   return *records.front();
+}
+
+TEST_CASE("the snapshot in records of version 5 is read", "[restart]") {
+  const std::vector<SampleRecord> sample = {{17, 24, "0a00000000000000 0b00000000000000 0c"}};
+  const auto file = RecordFile::open(memoryFileWith(sampleRecordFile(5, sample)));
+  file->load();
+  const auto record = onlyRecord<SnapshotRecord>(*file);
+  CHECK(std::tuple(record.top.value, record.sealedAtSeconds, record.sealedAtNanoseconds) ==
+        std::tuple(10, 11, 12));
 }
 
 TEST_CASE("the early reads in records of version 4 are read", "[restart]") {

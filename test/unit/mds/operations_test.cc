@@ -154,6 +154,7 @@ constexpr LoggedForm kLoggedForms[] = {
      "01(3)01(7)06(3)6275636b657405(3)612f6b657907(3)76657273696f6e04(3)6574616701(7)02(7)L"},
     {"EndFills", 77, 15,
      "01(3)01(7)02(7)06(3)6275636b657405(3)612f6b657907(3)76657273696f6e04(3)6574616701(7)03(3)"},
+    {"PinSnapshot", 78, 16, "01(7)02(7)03(7)04(3)"},
 };
 
 std::string expand(std::string_view form, const Layout& layout) {

@@ -101,6 +101,17 @@ const Damage kDamages[] = {
      [](Tree& t) {
        t.change([&](Txn& txn) { txn.put(slotKey({999}, 0), encodeSlot({.sequence = 1})); });
      }},
+    {"pin of a snapshot is incomplete",
+     [](Tree& t) {
+       t.change([&](Txn& txn) { txn.put(pinKeyBySession({t.session, t.directory}), {}); });
+     }},
+    {"pin of a snapshot is incomplete or belongs to a missing session",
+     [](Tree& t) {
+       t.change([&](Txn& txn) {
+         txn.put(pinKeyBySession({{999}, t.directory}), {});
+         txn.put(pinKeyByDirectory({{999}, t.directory}), {});
+       });
+     }},
     {"wrong quota usage: user",
      [](Tree& t) {
        t.change([&](Txn& txn) {

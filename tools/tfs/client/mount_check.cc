@@ -140,8 +140,10 @@ class MountProbe {
     const auto features = readMountAttribute(client_.path, "features");
     if (!features) return outcomeOfCallError(features.error().code());
     for (const FeatureLine& line : parseFeatures(*features)) client_.features[line.name] = line;
-    if (!client_.lacks("access")) return std::nullopt;
-    return outcomeOf("refused", "the MDS refuses this mount: " + client_.detail("access"));
+    if (client_.lacks("access"))
+      return outcomeOf("refused", "the MDS refuses this mount: " + client_.detail("access"));
+    if (!client_.lacks("snapshot")) return std::nullopt;
+    return outcomeOf("removed", "its snapshot is gone: " + client_.detail("snapshot"));
   }
 
   // No cache answers statfs. The attributes of a file could need an OST.

@@ -53,8 +53,14 @@ void runSnapshotList(const Folder& directory, const SnapshotRequest& request) {
   std::vector<TableRow> rows = {{"NAME", "CREATED (UTC)", "STATE"}};
   for (const auto& [created, snapshot] : byTime) {
     const char* state = snapshot.isComplete ? "complete" : "unfinished";
-    all.push_back({{"name", snapshot.name}, {"created", jsonTime(created)}, {"state", state}});
-    rows.push_back({snapshot.name, jsonTime(created).substr(0, 19).replace(10, 1, " "), state});
+    const auto mounts = directory.mountsOf(joinPath(kSnapshotsName, snapshot.name));
+    all.push_back({{"name", snapshot.name},
+                   {"created", jsonTime(created)},
+                   {"state", state},
+                   {"mounts", mounts.count},
+                   {"mounted_at", mounts.clients}});
+    rows.push_back({snapshot.name, jsonTime(created).substr(0, 19).replace(10, 1, " "),
+                    state + (mounts.count == 0 ? "" : " and " + mounts.describe())});
   }
   if (request.json)
     printJson(all);

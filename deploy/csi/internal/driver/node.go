@@ -65,6 +65,23 @@ type publication struct {
 	key      []byte
 }
 
+// source is what the volume's client mounts.
+func (p publication) source() string {
+	if p.options.IsSnapshot() {
+		return p.location.FileSystem.Source + p.location.Path
+	}
+	return p.location.FileSystem.Source
+}
+
+// pathIn returns the volume's directory in the client's mount.
+func (p publication) pathIn(shared mounts.Shared) (string, error) {
+	below, err := shared.Below(p.location.Path)
+	if p.options.IsSnapshot() {
+		below = "/"
+	}
+	return below, err
+}
+
 // NodePublishVolume implements csi.NodeServer. The kubelet repeats the call for running pods, with
 // the present content of the Secret.
 func (n *Node) NodePublishVolume(ctx context.Context, request *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
@@ -107,18 +124,22 @@ func (n *Node) parsePublication(request *csi.NodePublishVolumeRequest) (publicat
 	if wanted.options, err = mountOptions(request.GetVolumeCapability(), defaults, n.ClientOptions); err != nil {
 		return wanted, err
 	}
-	wanted.options.Bind.ReadOnly = wanted.options.Bind.ReadOnly || request.GetReadonly()
+	wanted.options.Bind.ReadOnly = wanted.options.Bind.ReadOnly || request.GetReadonly() || wanted.options.IsSnapshot()
 	wanted.key, err = keyFrom(request.GetSecrets())
 	return wanted, err
 }
 
 func (n *Node) publish(ctx context.Context, wanted publication) error {
-	shared, err := acquire(ctx, n.Pool, wanted.location.FileSystem.Source, wanted.options.Client, wanted.key)
+	shared, err := acquire(ctx, n.Pool, wanted.source(), wanted.options.Client, wanted.key)
 	if err != nil {
 		return err
 	}
 	defer n.Pool.Release(shared)
-	directory, err := shared.Open(wanted.location.Path)
+	below, err := wanted.pathIn(shared)
+	if err != nil {
+		return err
+	}
+	directory, err := shared.OpenBelow(below, wanted.location.Path)
 	if err != nil {
 		return err
 	}
@@ -137,9 +158,9 @@ func (n *Node) republish(ctx context.Context, wanted publication, present *mount
 	if err != nil || !found {
 		return err
 	}
-	below, err := shared.Below(wanted.location.Path)
+	below, err := wanted.pathIn(shared)
 	if err != nil || below != present.Root || present.ReadOnly != wanted.options.Bind.ReadOnly ||
-		fsname(present.Source) != fsname(wanted.location.FileSystem.Source) {
+		withoutHosts(present.Source) != withoutHosts(wanted.source()) {
 		return status.Errorf(codes.AlreadyExists, "%s already has directory %q of %s (read-only: %t)",
 			wanted.target, present.Root, present.Source, present.ReadOnly)
 	}
@@ -151,11 +172,11 @@ func (n *Node) republish(ctx context.Context, wanted publication, present *mount
 	return nil
 }
 
-// fsname returns FSNAME of HOST:/FSNAME[/DIRECTORY]. The hosts can change while a volume is mounted.
-func fsname(source string) string {
+// withoutHosts returns FSNAME[/DIRECTORY] of HOST:/FSNAME[/DIRECTORY]. The hosts can change while a
+// volume is mounted.
+func withoutHosts(source string) string {
 	_, rest, _ := strings.Cut(source, ":/")
-	name, _, _ := strings.Cut(rest, "/")
-	return name
+	return rest
 }
 
 // NodeUnpublishVolume implements csi.NodeServer.

@@ -74,6 +74,11 @@ func (s Shared) Open(directory string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.OpenBelow(below, directory)
+}
+
+// OpenBelow is Open for a path in the client's mount. Errors name the directory.
+func (s Shared) OpenBelow(below, directory string) (*os.File, error) {
 	root, err := os.OpenFile(s.MountPoint(), unix.O_PATH|unix.O_DIRECTORY, 0)
 	if err != nil {
 		return nil, err

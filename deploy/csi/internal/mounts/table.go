@@ -45,12 +45,20 @@ func ReadTable() (Table, error) {
 			Point:  line.Mountpoint,
 			Source: line.Source,
 			// The kernel also adds this suffix while a directory's cached entry is invalidated.
-			Root:     strings.TrimSuffix(line.Root, "//deleted"),
+			Root:     withoutHiddenRoot(strings.TrimSuffix(line.Root, "//deleted")),
 			ReadOnly: strings.HasPrefix(line.Options, "ro"),
 			device:   unix.Mkdev(uint32(line.Major), uint32(line.Minor)),
 		})
 	}
 	return table, nil
+}
+
+// withoutHiddenRoot is the function of that name in src/protocol/hidden_root.h.
+func withoutHiddenRoot(root string) string {
+	if rest, found := strings.CutPrefix(root+"/", "/.trainfs-snapshot/"); found {
+		return filepath.Clean("/" + rest)
+	}
+	return root
 }
 
 func (t Table) at(point string) *Mount {

@@ -29,6 +29,10 @@ type MountOptions struct {
 	Client []string
 }
 
+// IsSnapshot reports whether the client gets the option snapshot. Such a client serves only the
+// volume's own directory.
+func (o MountOptions) IsSnapshot() bool { return slices.Contains(o.Client, "snapshot") }
+
 // ParseMountOptions takes options as separate strings or separated by commas. The client checks
 // their values.
 func ParseMountOptions(given []string, clientOptions ClientOptions) (MountOptions, error) {
@@ -44,10 +48,18 @@ func ParseMountOptions(given []string, clientOptions ClientOptions) (MountOption
 			parsed.Bind.Dev = option == "dev"
 		case "exec", "noexec":
 			parsed.Bind.NoExec = option == "noexec"
+		case "snapshot", "nosnapshot":
+			parsed.Client = slices.DeleteFunc(parsed.Client, func(each string) bool { return each == "snapshot" })
+			if option == "snapshot" {
+				parsed.Client = append(parsed.Client, option)
+			}
 		default:
 			name, value, hasValue := strings.Cut(option, "=")
 			if err := checkOptionName(name, clientOptions); err != nil {
 				return MountOptions{}, err
+			}
+			if name == "snapshot" || name == "nosnapshot" {
+				return MountOptions{}, invalid("mount option %s takes no value", name)
 			}
 			if hasValue && !optionValue.MatchString(value) {
 				return MountOptions{}, invalid("mount option %s has the invalid value %q; see mount.trainfs(8)", name, value)

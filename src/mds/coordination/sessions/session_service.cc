@@ -8,6 +8,7 @@
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/snapshot_pins.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
@@ -143,6 +144,22 @@ kj::Promise<int> SessionService::bufferWrites(std::shared_ptr<Session> session) 
   const auto outcome = co_await parts_.commands.run(BufferWritesOp{session->id});
   if (outcome.error == 0) session->writesBack = true;
   co_return outcome.error;
+}
+
+kj::Promise<Result<Time>> SessionService::pinSnapshot(SessionId session, InodeId directory,
+                                                      Time sealedAt) {
+  PinSnapshotOp op{session, directory, sealedAt};
+  {
+    const auto view = parts_.store.snapshot();
+    if (featureLevels(*view).level < kLevelSmallFiles) co_return Errno(EOPNOTSUPP);
+    if (const auto record = findInode(*view, directory); record && sealedAt == Time{})
+      op.sealedAt = record->attributes.ctime;
+    if (const Status allowed = mayPin(*view, op); !allowed) co_return allowed.error();
+    if (hasPin(*view, {session, directory})) co_return op.sealedAt;
+  }
+  const auto outcome = co_await parts_.commands.run(op);
+  if (outcome.error != 0) co_return Errno(outcome.error);
+  co_return op.sealedAt;
 }
 
 // What was removed after the session before this one had ended: nobody kept it for this client, so

@@ -64,6 +64,8 @@ class SessionService {
   kj::Promise<void> bind(std::shared_ptr<Session> session, uint64_t keyId);
   // Durably notes that the client acknowledges writes before the OSTs have them. Returns an errno.
   kj::Promise<int> bufferWrites(std::shared_ptr<Session> session);
+  // See pinSnapshot in mds.capnp. Returns `sealedAt`.
+  kj::Promise<Result<Time>> pinSnapshot(SessionId session, InodeId directory, Time sealedAt);
   struct Resumption {
     SessionId id;
     uint32_t epoch = 0;

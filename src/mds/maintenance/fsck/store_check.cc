@@ -18,6 +18,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/recount.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/snapshot_pins.h"
 #include "trainfs/protocol/acl_names.h"
 #include "trainfs/protocol/chain.h"
 
@@ -85,10 +86,7 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     case 'W':
       return visitRelation(key);
     case 'S':
-      if (key[1] == 's')
-        requireSession("reply slot belongs to a missing session: session",
-                       sessionOfSlotKey(key).value);
-      return;
+      return visitOfSession(key);
     case 'R':
       if (!isHolderKey(view_, key))
         problem("holder record of a file that does not share these objects: inode",
@@ -137,6 +135,14 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     default:
       problem("unknown key type", static_cast<uint8_t>(key[0]));
   }
+}
+
+void StoreCheck::visitOfSession(std::string_view key) {
+  if (key[1] == 's')
+    requireSession("reply slot belongs to a missing session: session", sessionOfSlotKey(key).value);
+  if (const auto pin = parsePinKey(key); pin && !isIntactPin(view_, *pin))
+    problem("pin of a snapshot is incomplete or belongs to a missing session: inode",
+            pin->directory.value);
 }
 
 void StoreCheck::visitSetting(std::string_view key, std::string_view value) {

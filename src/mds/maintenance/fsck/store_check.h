@@ -48,6 +48,7 @@ class StoreCheck {
 
   void problem(const std::string& what, uint64_t id);
   void visit(std::string_view key, std::string_view value);
+  void visitOfSession(std::string_view key);
   void visitSetting(std::string_view key, std::string_view value);
   void visitTable(std::string_view key, std::string_view value);
   void visitInode(std::string_view key, std::string_view value);

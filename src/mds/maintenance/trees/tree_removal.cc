@@ -6,6 +6,7 @@
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/snapshot_pins.h"
 #include "protocol/permissions.h"
 
 namespace trainfs::mds {
@@ -42,6 +43,7 @@ class RemovalWalk final : public TreeWalk {
     if (!target.isDirectory()) return removeEntry(level, name, *target.record);
     InodeRecord directory = *std::move(target.record);
     const bool unseals = removesSeals() && isSealed(directory.attributes) &&
+                         !isPinned(view_, directory.attributes.inode) &&
                          mayUnseal(directory.attributes, user_.identity.uid, user_.isRestricted);
     if (unseals) directory.attributes.flags &= ~kSealFlags;
     if (!mayEnter(nullptr, directory) || !hasRoomBelow(name)) return skip(name);

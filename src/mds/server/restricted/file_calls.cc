@@ -330,16 +330,19 @@ kj::Promise<void> RestrictedSession::treeStep(TreeStepContext context) {
   return check({"treeStep", {params.getTarget()}, rule, setError(context)});
 }
 
-// The request itself checks that the caller owns the directory.
-kj::Promise<void> RestrictedSession::directoryTotals(DirectoryTotalsContext context) {
-  const InodeId directory{context.getParams().getInode()};
-  const auto rule = [directory](Inquiry& inquiry) {
+RestrictedSession::Rule RestrictedSession::mayEnter(InodeId directory) {
+  return [directory](Inquiry& inquiry) {
     const auto& principal = inquiry.principal();
     if (!principal.key().needsGrants()) return Verdict{};
     InodeFacts facts;
     return inquiry.useDirectoryHere(directory, principal.caller(), kMayExecute, facts);
   };
-  return check({"directoryTotals", directory, rule, setError(context)});
+}
+
+// The request itself checks that the caller owns the directory.
+kj::Promise<void> RestrictedSession::directoryTotals(DirectoryTotalsContext context) {
+  const InodeId directory{context.getParams().getInode()};
+  return check({"directoryTotals", directory, mayEnter(directory), setError(context)});
 }
 
 // ---- buckets ----

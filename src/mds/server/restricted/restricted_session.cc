@@ -291,6 +291,17 @@ kj::Promise<void> RestrictedSession::readlink(ReadlinkContext context) {
   return checkRead({"readlink", inode, reachable(inode), setError(context)});
 }
 
+// Only a key that may enter a snapshot can keep it from being deleted.
+kj::Promise<void> RestrictedSession::pinSnapshot(PinSnapshotContext context) {
+  const InodeId directory{context.getParams().getInode()};
+  return check({"pinSnapshot", directory, mayEnter(directory), setError(context)});
+}
+
+kj::Promise<void> RestrictedSession::snapshotMounts(SnapshotMountsContext context) {
+  const InodeId inode{context.getParams().getInode()};
+  return checkRead({"snapshotMounts", inode, reachable(inode), setError(context)});
+}
+
 kj::Promise<void> RestrictedSession::getxattr(GetxattrContext context) {
   const InodeId inode{context.getParams().getInode()};
   const auto rule = [inode, name = text(context.getParams().getName())](Inquiry& inquiry) {

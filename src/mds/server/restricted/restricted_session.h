@@ -47,6 +47,8 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> statfs(StatfsContext context) override;
   kj::Promise<void> names(NamesContext context) override;
   kj::Promise<void> holdDirectory(HoldDirectoryContext context) override;
+  kj::Promise<void> pinSnapshot(PinSnapshotContext context) override;
+  kj::Promise<void> snapshotMounts(SnapshotMountsContext context) override;
 
   kj::Promise<void> open(OpenContext context) override;
   kj::Promise<void> read(ReadContext context) override;
@@ -103,6 +105,7 @@ class RestrictedSession final : public rpc::Session::Server {
     };
   }
   static Rule reachable(InodeId inode);
+  static Rule mayEnter(InodeId directory);
   static Rule dataAllows(InodeId inode, uint8_t wanted);
 
   void requireLive() const;

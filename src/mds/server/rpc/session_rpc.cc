@@ -17,6 +17,8 @@
 #include "mds/server/service/relocation_services.h"
 #include "mds/state/accounting/project_space.h"
 #include "mds/state/accounting/quota.h"
+#include "mds/state/namespace/snapshot_pins.h"
+#include "protocol/operation_wire.h"
 #include "striping/layout_record.h"
 #include "trainfs/base/logging.h"
 
@@ -81,6 +83,8 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> wrote(WroteContext context) override;
   kj::Promise<void> grew(GrewContext context) override;
   kj::Promise<void> bufferWrites(BufferWritesContext context) override;
+  kj::Promise<void> pinSnapshot(PinSnapshotContext context) override;
+  kj::Promise<void> snapshotMounts(SnapshotMountsContext context) override;
   kj::Promise<void> unlock(UnlockContext context) override;
   kj::Promise<void> readlink(ReadlinkContext context) override {
     requireLive();
@@ -548,6 +552,37 @@ kj::Promise<void> SessionRpc::bufferWrites(BufferWritesContext context) {
   KJ_DEFER(isAnnouncingBuffers_ = false);
   const int error = co_await service_.bufferWrites(session_);
   context.getResults(kAnswerSize).setError(error);
+}
+
+kj::Promise<void> SessionRpc::pinSnapshot(PinSnapshotContext context) {
+  InFlight inFlight(*this, Call::kOpen);
+  const auto params = context.getParams();
+  const auto sealedAt = co_await service_.pinSnapshot(session_->id, {params.getInode()},
+                                                      wire::decodeTime(params.getSealedAt()));
+  requireLive();  // An error may only mean that the session has ended.
+  inFlight.answered(sealedAt.errnoOrZero());
+  auto results = context.getResults(kAnswerSize);
+  results.setError(sealedAt.errnoOrZero());
+  if (sealedAt) wire::encodeTime(*sealedAt, results.initSealedAt());
+}
+
+// A restricted key learns nothing about the mounts of others but their number.
+kj::Promise<void> SessionRpc::snapshotMounts(SnapshotMountsContext context) {
+  constexpr size_t kNamesMax = 16;
+  requireLive();
+  const auto pinning =
+      sessionsPinning(*leader_->store.snapshot(), {context.getParams().getInode()});
+  std::vector<std::string> names;
+  for (const SessionId id : pinning) {
+    const auto other = clients_.sessions.find(id);
+    if (other && names.size() < kNamesMax && (!session_->access || other->keyId == session_->keyId))
+      names.push_back(other->clientName);
+  }
+  auto results = context.getResults();
+  results.setCount(pinning.size());
+  auto clients = results.initClients(names.size());
+  for (size_t i = 0; i < names.size(); ++i) clients.set(i, names[i].c_str());
+  return finished();
 }
 
 // What waits is not among the requests in flight, of which there are few: it may do so for days.

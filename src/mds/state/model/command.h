@@ -620,6 +620,19 @@ struct BufferWritesOp {
   static void fields(auto& codec, auto& op) { codec(op.session); }
 };
 
+// The directory keeps its seal until the session ends.
+struct PinSnapshotOp {
+  SessionId session;
+  InodeId directory;
+  Time sealedAt;  // the ctime that the directory must have
+
+  static constexpr uint8_t kNumber = 78;
+  FeatureLevel featureLevel() const { return kLevelSmallFiles; }
+  Growth growth() const { return Growth::kNone; }
+  Footprint footprint() const { return Footprint::none(); }
+  static void fields(auto& codec, auto& op) { codec(op.session, op.directory, op.sealedAt); }
+};
+
 // ---- keys, from kLevelKeys on ----
 
 struct BindSessionOp {  // a session without a key gets one; any other stays as it is
@@ -1055,7 +1068,7 @@ using Operation = ClientOperationOr<
     BufferWritesOp, IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp,
     AcknowledgeTotalsOp, StoreBucketLinkOp, ImportOp, RemoveImportedOp, ForgetOriginsOp,
     BeginFillOp, CommitFillOp, ReleaseDataOp, BeginExportOp, CommitExportOp, StoreOstCommitsOp,
-    UpdateVersionsOp, PinOriginsOp, AdoptOp, BeginFillsOp, EndFillsOp>;
+    UpdateVersionsOp, PinOriginsOp, AdoptOp, BeginFillsOp, EndFillsOp, PinSnapshotOp>;
 
 uint8_t operationNumberOf(const Operation& op);
 FeatureLevel featureLevelOf(const Operation& op);

@@ -185,6 +185,26 @@ SessionId sessionOfSlotKey(std::string_view key) {
   return {readBigEndian(key.substr(2, 8))};
 }
 
+std::string pinsPrefix(SessionId session) {
+  return tagged("Sp", session.value);
+}
+std::string pinsPrefix(InodeId directory) {
+  return tagged("Sm", directory.value);
+}
+std::string pinKeyBySession(SnapshotPin pin) {
+  return tagged("Sp", pin.session.value, pin.directory.value);
+}
+std::string pinKeyByDirectory(SnapshotPin pin) {
+  return tagged("Sm", pin.directory.value, pin.session.value);
+}
+std::optional<SnapshotPin> parsePinKey(std::string_view key) {
+  if (key.size() != 2 + 8 + 8) return std::nullopt;
+  const uint64_t first = readBigEndian(key.substr(2, 8)), second = readBigEndian(key.substr(10));
+  if (key.starts_with("Sp")) return SnapshotPin{{first}, {second}};
+  if (key.starts_with("Sm")) return SnapshotPin{{second}, {first}};
+  return std::nullopt;
+}
+
 std::string holdsPrefix(SessionId session) {
   return tagged(kHoldsPrefix, session.value);
 }

@@ -12,6 +12,7 @@
 //   'W' 'i' inode session, 'W' 's' session inode    write mark, both ways round
 //   'S' 'r' session                      session record
 //   'S' 's' session slot:16              slot record
+//   'S' 'p' session inode, 'S' 'm' inode session    pin of a mounted snapshot, both ways round
 //   'G' inode generation:32              layout record of objects to be destroyed
 //   'M' inode                            move in progress
 //   'M' inode generation:32              interrupted move, whose mover may still write
@@ -145,6 +146,16 @@ SessionId sessionOfKey(std::string_view key);
 std::string slotsPrefix(SessionId session);
 std::string slotKey(SessionId session, uint16_t slot);
 SessionId sessionOfSlotKey(std::string_view key);
+
+struct SnapshotPin {
+  SessionId session;
+  InodeId directory;
+};
+std::string pinsPrefix(SessionId session);
+std::string pinsPrefix(InodeId directory);
+std::string pinKeyBySession(SnapshotPin pin);
+std::string pinKeyByDirectory(SnapshotPin pin);
+std::optional<SnapshotPin> parsePinKey(std::string_view key);  // either form
 
 inline constexpr std::string_view kGarbagePrefix = "G";
 std::string garbageKey(InodeId inode, uint32_t generation);

@@ -74,6 +74,7 @@ Result<Outcome> run(const AdoptOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BeginFillsOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const EndFillsOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BufferWritesOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const PinSnapshotOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BindSessionOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const StoreKeysOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn);

@@ -22,6 +22,7 @@
 #include "mds/state/namespace/recount.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/tiered_table.h"
+#include "mds/state/namespace/snapshot_pins.h"
 #include "mds/state/ops/op_run.h"
 #include "mds/state/txn/parts.h"
 #include "trainfs/protocol/acl_names.h"
@@ -53,6 +54,7 @@ class Mender {
       case 'W':
         return mendRelation();
       case 'S':
+        if (const auto pin = parsePinKey(op_.key)) return mendPin(txn_, *pin);
         return eraseUnless(txn_.get(sessionKey(sessionOfSlotKey(op_.key))).has_value());
       case 'R':
         return eraseUnless(isHolderKey(txn_, op_.key));

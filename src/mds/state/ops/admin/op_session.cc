@@ -7,6 +7,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/snapshot_pins.h"
 #include "mds/state/ops/op_run.h"
 
 namespace trainfs::mds {
@@ -60,6 +61,12 @@ Result<Outcome> run(const BufferWritesOp& op, const Command& /*command*/, Txn& t
   return Outcome{};
 }
 
+Result<Outcome> run(const PinSnapshotOp& op, const Command& /*command*/, Txn& txn) {
+  if (auto allowed = mayPin(txn, op); !allowed) return allowed.error();
+  putPin(txn, {op.session, op.directory});
+  return Outcome{};
+}
+
 // The first command takes the session away, and with it every way back; what it held goes in steps,
 // this one and, as long as the outcome's value is 1, further ones. Its marks are no loss by then:
 // the MDS itself has the same.
@@ -69,6 +76,7 @@ Result<Outcome> run(const EndSessionOp& op, const Command& command, Txn& txn) {
     for (const auto& key : keysOf(txn, slotsPrefix(op.session))) txn.erase(key);
     abandonHolds(txn, op.session);
     abandonMoves(txn, op.session);
+    dropPins(txn, op.session);
     txn.erase(sessionKey(op.session));
     txn.put(kEpochKey, encodeNumber(counter(txn, kEpochKey) + 1));
   }

@@ -15,6 +15,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/snapshot_pins.h"
 #include "mds/state/ops/op_run.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
@@ -49,6 +50,7 @@ Status checkSealRemoval(const View& view, const InodeRecord& record) {
   if ((parent && isSealed(parent->attributes)) ||
       (!record.isDirectory() && record.attributes.links > 1))
     return Errno(EROFS);
+  if (isPinned(view, record.attributes.inode)) return Errno(EBUSY);
   return Done{};
 }
 
