@@ -4,6 +4,8 @@
 #include <cstring>
 #include <vector>
 
+#include "lmdb/key_order.h"
+
 namespace trainfs {
 namespace {
 
@@ -93,7 +95,7 @@ class LmdbTree::Page {
     size_t begin = isLeaf_ ? 0 : 1;
     for (size_t end = size_; begin < end;) {
       const size_t middle = begin + (end - begin) / 2;
-      const int order = key(middle).compare(wanted);
+      const int order = compareKeys(key(middle), wanted);
       if (order == 0) return middle;
       if (order < 0)
         begin = middle + 1;

@@ -170,7 +170,10 @@ std::unique_ptr<Journal> openJournalUnlessDamaged(MdtConfig& mdt) {
 ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statistics,
                      TellRole tellRole)
     : io_(io), mdt_(std::move(mdt)), statistics_(statistics), tellRole_(std::move(tellRole)) {
-  mdt_.server.pollInput = [this] { return probe_.poll(); };
+  mdt_.server.pollInput = [this] {
+    probe_.ring();
+    return probe_.wait();
+  };
   mdt_.server.readerThreads = readerThreadCount();
   mdt_.server.lastPoll = [this] { return io_.provider->getTimer().now(); };
   auto& at = mdt_.listen;
@@ -228,7 +231,7 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
   if (auto own = identity_.keeper->own(); !own.uuid.empty())
     spdlog::info("the file system's UUID is {}, and this MDT's generation is {}", own.uuid,
                  own.generation);
-  JournalWriter writer(journal, &statistics_.storage);
+  JournalWriter writer(journal, io_.unixEventPort, &statistics_.storage);
   ReplicaLinks others(network_, identity_);
   const std::chrono::milliseconds startWait((startWaitEnd_ - timer_.now()) / kj::MILLISECONDS);
   Replica replica(writer, others, network_.timer, clock,

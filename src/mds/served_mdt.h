@@ -8,11 +8,11 @@
 #include <memory>
 #include <string>
 
+#include "mds/base/doorbell.h"
 #include "mds/base/options.h"
 #include "mds/base/precise_timer.h"
 #include "mds/base/statistics.h"
 #include "mds/replica/log/journal.h"
-#include "mds/replica/net/input_probe.h"
 #include "mds/replica/raft/replica.h"
 #include "mds/replica/raft/replica_connection.h"
 #include "trainfs/base/host_port.h"
@@ -65,7 +65,7 @@ class ServedMdt {
 
   kj::AsyncIoContext& io_;
   PreciseTimer timer_{io_.provider->getTimer(), kj::systemPreciseMonotonicClock()};
-  InputProbe probe_{io_.unixEventPort};
+  Doorbell probe_{io_.unixEventPort};
   MdtConfig mdt_;
   const Network network_ = kernelNetwork(io_, timer_, mdt_.server.keyring);
   Statistics& statistics_;

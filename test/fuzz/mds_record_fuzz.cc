@@ -12,6 +12,7 @@
 #include "mds/state/namespace/moves.h"
 #include "mds/state/settings/cluster_config.h"
 #include "refusal.h"
+#include "striping/layout_record.h"
 #include "trainfs/protocol/chain.h"
 
 using namespace trainfs;
@@ -39,10 +40,6 @@ std::vector<std::string> fuzz::seeds() {
       encodeSession({.id = {2}, .epoch = 1, .clientName = "host:/mnt"}),
       encodeOst(ost),
       encodeNumber(77),
-      encodeTableTiers({}),
-      encodeTableChunk(kAccessTimeTable, TableEntries{{.inode = {5}}, {.inode = {6}}}),
-      encodeTableChunk(kFileHeatTable, TableEntries{{.inode = {5}}, {.inode = {6}}}),
-      tableChunkKey(kFileHeatTable.id, 1, {5}),
       entryKey({1}, {.hash = 4}, "name"),
       xattrKey({1}, "user.x"),
       sessionKey({2}),
@@ -79,9 +76,19 @@ std::vector<std::string> fuzz::seeds() {
                            .managerJobs = "jobs"}),
       totalsKey({TotalsKey::kIncoming, {{1}, 2}, 3}),
       encodeTotals(TotalsRecord{.own = {.files = 1}, .passed = {{{2}, 3}, true, {.inUse = 4}}}),
+      encodeTableTiers({}),
+      encodeTableChunk(kAccessTimeTable, TableEntries{{.inode = {5}}, {.inode = {6}}}),
+      encodeTableChunk(kFileHeatTable, TableEntries{{.inode = {5}}, {.inode = {6}}}),
+      tableChunkKey(kFileHeatTable.id, 1, {5}),
       encodeOrigin({{"bucket", "a/key", "version", "etag", 1}, true, true, 2, 3, 4}),
       encodeBucketLink({"bucket", {1}, "s3://bucket/", true, 2, 3, 4})};
   for (size_t i = 0; i < seeds.size(); ++i) seeds[i].insert(seeds[i].begin(), static_cast<char>(i));
+  const Layout placed{.generation = 1, .components = {{.stripeCount = 1, .chains = {{7}}}}};
+  constexpr size_t kReservationSeed = 20;
+  Writer range;
+  range.put(seeds[kReservationSeed][0]).put(uint8_t{2}).put(uint64_t{2}).put(uint64_t{1});
+  range.putString(striping::encodeLayout(placed)).putString(std::string(8, '\0')).putString("\2");
+  seeds.push_back(range.take());
   return seeds;
 }
 
@@ -191,7 +198,9 @@ void decodeAs(uint8_t kind, std::string_view bytes) {
       decodeHold(bytes);
       break;
     case 20:
-      decodeReservation(bytes);
+      decodeReservedRange({1000}, bytes).forEachUnused([](InodeId inode, const Layout& layout) {
+        require(inode.value <= 1000 && striping::decodeLayout(striping::encodeLayout(layout)).ok());
+      });
       break;
     case 21:
       decodeMove({1}, bytes);

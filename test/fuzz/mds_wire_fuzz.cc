@@ -10,7 +10,9 @@
 #include "client/ops/local_attributes.h"
 #include "mds/coordination/locks/lock_table.h"
 #include "mds/coordination/sessions/session_table.h"
+#include "mds/replica/net/one_way.h"
 #include "mds/replica/net/wire.h"
+#include "mds/replica/raft/replica_wire.h"
 #include "mds/state/namespace/namespace.h"
 #include "refusal.h"
 #include "striping/layout_record.h"
@@ -42,6 +44,19 @@ mds::Node someNode() {
   node.layoutRecord = striping::encodeLayout(
       {.generation = 1, .components = {{.stripeCount = 2, .chains = {{0}, {1}}}}});
   return node;
+}
+
+constexpr uint8_t kOneWayInput = 100;
+
+void fillOneWay(rpc::OneWay::Builder root) {
+  root.setType(rpc::ONE_WAY_TYPE);
+  const mds::LogEntry entry{.term = 3, .bytes = std::make_shared<std::string>("commands")};
+  mds::encode(mds::ReplicaLetter{.sent = {3, 4},
+                                 .head = mds::idleHead(),
+                                 .entries = {entry},
+                                 .standing = mds::Standing{},
+                                 .scrubStep = mds::ScrubStep{.from = "key"}},
+              root.initLetter());
 }
 
 FileLock someLock() {
@@ -96,6 +111,7 @@ std::vector<std::string> fuzz::seeds() {
                                                   wire::encodeReport({.exists = {{0, 1}}},
                                                                      changes[1].initReport());
                                                 }),
+      message<rpc::OneWay>(kOneWayInput, fillOneWay),
   };
 }
 
@@ -190,6 +206,12 @@ void decodeAs(uint8_t kind, capnp::MessageReader& message) {
                 change.target.size() <= kSymlinkBytesMax &&
                 change.name.size() <= kNameBytesMax &&
                 change.report.exists.size() <= kBatchedObjectsMax);
+      break;
+    case kOneWayInput:
+      if (const auto oneWay = mds::asOneWay(message))
+        for (const auto& entry : mds::decode(oneWay->getLetter(), {}).entries)
+          require(entry.kind >= mds::LogEntry::Kind::kCommands &&
+                  entry.kind <= mds::LogEntry::Kind::kMembers);
       break;
     default: {
       auto recalls =

@@ -217,6 +217,9 @@ log_tree_steps() {
   echo linked >"$mnt/paged/file"
   ln "$mnt/paged/file" "$mnt/paged/below/link"
   sync "$mnt/paged/plain" "$mnt/paged/file"
+  "$tfs" mkdir -i 0 "$mnt/reserving"
+  "$tfs" setstripe -p flash "$mnt/reserving"
+  reserve_numbers
   cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
   until_true 60 provokes_checkpoint # The next one is then five seconds away.
   cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
@@ -245,6 +248,7 @@ os.symlink("kept", f"{top}/draft")
 os.link(f"{top}/draft", f"{top}/second", follow_symlinks=False)
 os.unlink(f"{top}/draft")
 os.rename(f"{top}/second", f"{top}/queued/renamed")
+open(f"{top}/folded", "x").close()
 os.chmod(f"{top}/queued", 0o751)
 os.fsync(os.open(f"{top}/queued", os.O_RDONLY))
 if [requests(top, kind) for kind in kinds] != before:
@@ -261,7 +265,9 @@ crash_snapshot_mount() {
   umount -l "$WORK/pinned"
 }
 has_same_checkpoint() { cmp -s "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"; }
-provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
+# While the hold lasts, a checkpoint has a range of reserved numbers, of which some are used.
+reserve_numbers() { python3 -c 'import sys, async_dirops; async_dirops.take_hold(sys.argv[1])' "$mnt/reserving"; }
+provokes_checkpoint() { reserve_numbers && touch "$mnt/paged" && ! has_same_checkpoint; }
 
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m small "$cluster/ost0"

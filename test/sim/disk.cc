@@ -104,6 +104,13 @@ kj::Promise<void> DiskStorage::append(uint64_t firstIndex, std::vector<mds::LogE
   return kj::mv(pair.promise);
 }
 
+// It resolves as late as it may.
+kj::Promise<void> DiskStorage::appendQuietly(uint64_t firstIndex,
+                                             std::vector<mds::LogEntry> entries) {
+  auto durable = append(firstIndex, std::move(entries));
+  return reported_.wait().then([durable = kj::mv(durable)]() mutable { return kj::mv(durable); });
+}
+
 kj::Promise<std::vector<mds::Applied>> DiskStorage::apply(uint64_t index, mds::LogEntry entry,
                                                           std::vector<mds::Command> commands) {
   using Results = std::vector<mds::Applied>;

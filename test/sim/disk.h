@@ -50,6 +50,8 @@ class DiskStorage final : public mds::ReplicaStorage, private kj::TaskSet::Error
   kj::Promise<void> lookForRoom() override { return kj::READY_NOW; }
 
   kj::Promise<void> append(uint64_t firstIndex, std::vector<mds::LogEntry> entries) override;
+  kj::Promise<void> appendQuietly(uint64_t firstIndex, std::vector<mds::LogEntry> entries) override;
+  void reportAppends() override { reported_.notify(); }
   kj::Promise<std::vector<mds::Applied>> apply(uint64_t index, mds::LogEntry entry,
                                                std::vector<mds::Command> commands) override;
 
@@ -65,7 +67,7 @@ class DiskStorage final : public mds::ReplicaStorage, private kj::TaskSet::Error
   mds::LogPrefix checkpoint_;
   uint64_t keptFrom_ = 0;
   std::deque<std::function<void()>> jobs_;
-  mds::Condition more_;
+  mds::Condition more_, reported_;
   kj::TaskSet tasks_;
 };
 

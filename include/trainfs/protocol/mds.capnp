@@ -88,8 +88,9 @@ interface Mds {
   # What follows is EPERM for connections from ports from 1024 on.
 
   replica @12 (fsname :Text, mdtIndex :UInt16, from :Replicas.Member, to :UInt64, identity :Replicas.FileSystemId)
-      -> (error :UInt16, message :Text, replica :Replicas.Replica);
+      -> (error :UInt16, message :Text, replica :Replicas.Replica, takesOneWay :Bool);
   # Any server answers. EINVAL: it has another target than `to`, or of another file system or MDT.
+  # takesOneWay: the caller may send `OneWay` messages on this connection from now on.
 
   replicas @13 () -> (error :UInt16, status :ReplicaStatus);
   # Any server answers, of itself and what it knows.

@@ -43,6 +43,19 @@ interface Replica {
   copyStore @1 (leaderTerm :UInt64) -> (copy :StoreCopy);
   # For one that is too far behind for the log, or damaged. OVERLOADED: too many are copying.
   # leaderTerm: if not 0, the server first confirms that it leads in that term, or raises DISCONNECTED.
+
+  acknowledge @2 () -> ();
+  # Returns when the server has handled all earlier `OneWay` messages of this connection. Raises what `deliver` would have
+  # raised for the first one that it has refused; the server ignores those after it.
+}
+
+const oneWayType :UInt16 = 0x8000;
+
+struct OneWay {
+  # Takes the place of `deliver` if `Mds.replica` has offered it. It is the root of a message of its own, between those of
+  # the RPC protocol, and gets no return.
+  type @0 :UInt16;           # oneWayType, where `Message` of rpc.capnp has the number of its union member
+  letter @1 :Letter;
 }
 
 struct Letter {

@@ -352,12 +352,13 @@ void BatchQueue::schedule(uint16_t mdt, Lane& lane) {
     lane.posted = true;
     inbox_.post([this, mdt] { sendNext(mdt, &Lane::posted); });
   } else if (!std::exchange(lane.gathering, true)) {
-    later_(kGatherTime, [this, mdt] { sendNext(mdt, &Lane::gathering); });
+    later_(lane.gatherTime, [this, mdt] { sendNext(mdt, &Lane::gathering); });
   }
 }
 
 BatchQueue::Batch BatchQueue::takeBatch(Lane& lane, size_t count) {
   lane.sending = true;
+  lane.gatherTime = count >= kStreamChangesMin ? kStreamGatherTime : kGatherTime;
   Batch batch{.first = lane.settled + 1};
   for (; count != 0; --count) {
     Waiting& next = lane.waiting.front();

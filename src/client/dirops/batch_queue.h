@@ -36,6 +36,10 @@ class BatchQueue {
   static constexpr size_t kChangesMax = 8192;
   // How long a change that has no waiter stays here, so that others can join its batch.
   static constexpr std::chrono::milliseconds kGatherTime{25};
+  // The same after a batch of at least kStreamChangesMin changes. Most of what a small batch costs
+  // the MDS does not depend on its size.
+  static constexpr std::chrono::milliseconds kStreamGatherTime{100};
+  static constexpr size_t kStreamChangesMin = 8;
 
   // Runs the function on the MDS thread after the delay.
   using Later = std::function<void(std::chrono::milliseconds, std::function<void()>)>;
@@ -136,6 +140,7 @@ class BatchQueue {
     Numbers inodes, entries, directories;  // their last unsettled change
     std::multimap<uint64_t, Next> waiters;
     size_t batchMax = kBatchChangesMax;
+    std::chrono::milliseconds gatherTime = kGatherTime;
     bool sending = false, gathering = false, posted = false;
     bool isFailing = false;  // the batch in flight has failed, and the ledger may lack its changes
     ChangeClock clock;

@@ -111,6 +111,7 @@ has_its_contents() {
     [ "$filled_at" -lt 16 ] || expect $'link 1 target\nrenamed 1 kept' sort <(find "$mnt/held/queued" -mindepth 1 -printf '%f %n %l\n')
     expect target readlink "$mnt/held/queued/link"
     expect 751 stat -c %a "$mnt/held/queued"
+    [ "$filled_at" -lt 16 ] || expect 0 stat -c %s "$mnt/held/folded"
   fi
   [ "$level" -lt 12 ] || until_true 60 totals_match tree . # tfs fsck checks their values.
   if [ "$filled_at" -ge 12 ]; then

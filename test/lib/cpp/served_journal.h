@@ -19,7 +19,7 @@ class ServedJournal {
   ServedJournal(kj::AsyncIoContext& io, const std::string& directory, const JournalOptions& options)
       : journal(Journal::open(directory, options, kOnlyReplica)),
         before_(appliedCount(*journal->store().snapshot())),
-        writer_(*journal),
+        writer_(*journal, io.unixEventPort),
         log(writer_, peers_, io.provider->getTimer(), io.provider->getTimer(),
             {.self = kOnlyReplica}) {
     while (!log.serve()) log.changed().wait(io.waitScope);

@@ -35,7 +35,8 @@ class ServedReplicas {
 
   ServedReplicas(kj::AsyncIoContext& io, const std::string& directory,
                  const JournalOptions& options)
-      : timer_(io.provider->getTimer()),
+      : port_(io.unixEventPort),
+        timer_(io.provider->getTimer()),
         nodes_(start(directory, options)),
         leader_(elected(io.waitScope)),
         log(leader_.replica) {}
@@ -57,7 +58,7 @@ class ServedReplicas {
          const JournalOptions& options)
         : all(all),
           journal(Journal::open(placeOf(directory, self), options, self)),
-          writer(*journal),
+          writer(*journal, all.port_),
           replica(writer, *this, all.timer_, all.timer_,
                   {.self = self,
                    .electionTimeout = std::chrono::milliseconds(60),
@@ -94,6 +95,7 @@ class ServedReplicas {
     KJ_FAIL_REQUIRE("no replica leads");
   }
 
+  kj::UnixEventPort& port_;
   kj::Timer& timer_;
   Errors errors_;
   kj::Own<kj::TaskSet> letters_ = kj::heap<kj::TaskSet>(errors_);

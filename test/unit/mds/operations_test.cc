@@ -204,6 +204,14 @@ TEST_CASE("the renames and links of a batch keep their level and bytes in the lo
   CHECK_THROWS(decodeCommand('\x18' + expected.substr(1)));
 }
 
+TEST_CASE("a hold with a series of layouts keeps its bytes in the log") {
+  const Layout layout = std::get<CreateOp>(oneOfEachOperation().front()).layout;
+  const auto bytes = encodeCommand({.op = HoldDirectoryOp{{1}, {1000}, {layout}, {{5}, {6}}}});
+  CHECK(bytes.front() == 25);
+  CHECK(bytes.ends_with(expand("01(7)e803(6)01(3)L02(3)05(3)06(3)", layout)));
+  CHECK(encodeCommand(decodeCommand(bytes)) == bytes);
+}
+
 TEST_CASE("an operation needs a higher level only if it uses a newer field") {
   CHECK(featureLevelOf(SetAttrOp{.mask = kAddMarks}) == 7);
   CHECK(featureLevelOf(SetAttrOp{.mask = kRemoveMarks}) == 7);

@@ -33,6 +33,8 @@ void encode(const std::vector<OpenedFile>& in, capnp::List<rpc::OpenFile>::Build
   }
 }
 
+}  // namespace
+
 kj::Promise<kj::Own<kj::AsyncIoStream>> connectTo(Fixture& fixture, bool ofRoot) {
   HostPort server{"127.0.0.1", fixture.server->port()};
   auto& provider = *fixture.io.provider;
@@ -40,8 +42,6 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> connectTo(Fixture& fixture, bool ofRoot)
     return connectFromReservedPort(fixture.io, {*numericAddress(server.host, server.port)});
   return connectByName(provider.getNetwork(), provider.getTimer(), server, 60 * kj::SECONDS);
 }
-
-}  // namespace
 
 // ---- the peers' callbacks ----
 

@@ -79,6 +79,9 @@ class FakeOst final : public rpc::OssControl::Server {
 
 class Fixture;
 
+// `ofRoot`: from a reserved port.
+kj::Promise<kj::Own<kj::AsyncIoStream>> connectTo(Fixture& fixture, bool ofRoot);
+
 // A connection of its own.
 struct Connection {
   explicit Connection(Fixture& fixture, bool ofRoot = false);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <cstdlib>
 
 #include "lib/cpp/mem_replica.h"
@@ -13,6 +14,7 @@
 #include "lib/cpp/temp_dir.h"
 #include "mds/replica/log/journal_writer.h"
 #include "mds/replica/raft/raft_library.h"
+#include "mds/state/model/command_record.h"
 #include "mds/state/store/lmdb_store.h"
 
 namespace trainfs::replica_test {
@@ -217,7 +219,7 @@ TEST_CASE("what was answered is in the store after the replica has gone") {
   formatStore(*LmdbStore::open(dir.path(), {.mapBytes = 64 * kMiB, .create = true}));
   {
     auto journal = Journal::open(dir.path(), options, kOnlyReplica);
-    JournalWriter writer(*journal);
+    JournalWriter writer(*journal, io.unixEventPort);
     NoPeers peers;
     Replica replica(writer, peers, io.provider->getTimer(), io.provider->getTimer(),
                     {.self = kOnlyReplica});
@@ -229,6 +231,75 @@ TEST_CASE("what was answered is in the store after the replica has gone") {
   }
   auto store = LmdbStore::open(dir.path(), {.mapBytes = 64 * kMiB});
   CHECK(readdir(*store->snapshot(), kRootInode, 0, 1000)->entries.size() == 100);
+}
+
+struct WrittenJournal {
+  WrittenJournal() { writer.lookForRoom().wait(io.waitScope); }
+  static std::unique_ptr<Journal> open(const std::string& directory) {
+    formatStore(*LmdbStore::open(directory, {.mapBytes = 256 * kMiB, .create = true}));
+    return Journal::open(
+        directory, {.store = {.mapBytes = 256 * kMiB}, .checkpointInterval = std::chrono::hours(1)},
+        kOnlyReplica);
+  }
+  static LogEntry entryOf(const Command& command) {
+    const std::string bytes = encodeCommand(command);
+    return {.term = kFirstPosition.term,
+            .kind = LogEntry::Kind::kCommands,
+            .bytes = std::make_shared<std::string>(packCommands({bytes}))};
+  }
+  bool has(const std::string& name) {
+    return lookup(*journal->store().snapshot(), kRootInode, name).ok();
+  }
+
+  kj::AsyncIoContext io = kj::setupAsyncIo();
+  trainfs::test::TempDir dir;
+  std::unique_ptr<Journal> journal = open(dir.path());
+  JournalWriter writer{*journal, io.unixEventPort};
+  const uint64_t index = kFirstPosition.index + 1;
+};
+
+TEST_CASE_METHOD(WrittenJournal, "a quiet append resolves once it is durable and asked for") {
+  auto durable = writer.appendQuietly(index, {entryOf(makeDir("d", 100))});
+  SECTION("it is asked for first") {
+    writer.reportAppends();
+  }
+  SECTION("it is written first") {
+    while (writer.lastIndex() != index) std::this_thread::yield();
+    CHECK(!durable.poll(io.waitScope));
+    writer.reportAppends();
+  }
+  SECTION("a later job is not quiet") {
+    writer.lookForRoom().wait(io.waitScope);
+  }
+  durable.wait(io.waitScope);
+  CHECK(writer.lastIndex() == index);
+}
+
+TEST_CASE_METHOD(WrittenJournal, "the event loop applies a short entry, but not before the log") {
+  const Command command = makeDir("d", 100);
+  const LogEntry entry = entryOf(command);
+  auto durable = writer.append(index, {entry});
+  const bool isLogged = GENERATE(true, false);
+  if (isLogged) durable.wait(io.waitScope);
+  auto applied = writer.apply(index, entry, {command});
+  if (isLogged) CHECK(has("d"));
+  if (has("d")) CHECK(writer.lastIndex() == index);
+  CHECK(applied.wait(io.waitScope).at(0).outcome.inode == InodeId{100});
+  CHECK(prefixOf(*journal->store().snapshot()).last.index == index);
+}
+
+TEST_CASE("an entry that is too long for a short transaction is left to the writer") {
+  MemStore below;
+  formatStore(below);
+  BufferedStore store(below);
+  store.makeRoom();
+  std::vector<Command> commands;
+  for (uint64_t i = 0; i < 100; ++i) commands.push_back(makeDir(std::to_string(i), 100 + i));
+  CHECK(!tryApplyShort(store, commands, {3, 1}).has_value());
+  CHECK(!lookup(*store.snapshot(), kRootInode, "0").ok());
+  commands.resize(2);
+  CHECK(tryApplyShort(store, commands, {3, 1}).value().size() == 2);
+  CHECK(appliedCount(*store.snapshot()) == 2);
 }
 
 }  // namespace trainfs::replica_test

@@ -4,6 +4,7 @@
 #include <kj/debug.h>
 
 #include <deque>
+#include <thread>
 
 #include "lib/cpp/seed.h"
 #include "unit/mds/fixture.h"
@@ -12,9 +13,26 @@ namespace trainfs::mds::buffered_store_test {
 
 constexpr uint64_t kRoomBytes = 512 * kKiB;  // for some thirty changes
 
+// The key "cold" is not in memory.
+struct InMemoryView final : View {
+  std::optional<std::string_view> get(std::string_view key) const override {
+    if (key == "cold") throw NotInMemory();
+    return all->get(key);
+  }
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    all->scan(from, prefix, visit);
+  }
+  std::unique_ptr<View> all;
+};
+
 // Counts its transactions, and refuses them while it has no room.
 struct WatchedStore final : Store {
   std::unique_ptr<View> snapshot() override { return content.snapshot(); }
+  std::unique_ptr<View> snapshotInMemory() override {
+    auto view = std::make_unique<InMemoryView>();
+    view->all = content.snapshot();
+    return view;
+  }
   std::unique_ptr<Txn> begin() override {
     if (room == Room::kNone) kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "full"));
     ++transactions;
@@ -119,6 +137,56 @@ TEST_CASE("what does not fit into the store below is kept, and does not grow", "
   below.room = Room::kPlenty;
   commitOne(store, "key");
   CHECK(below.snapshot()->get("large").has_value());
+}
+
+TEST_CASE("a short transaction begins only while it needs nothing of the store below", "[mds]") {
+  WatchedStore below;
+  BufferedStore store(below);
+  CHECK(store.beginShort() == nullptr);
+  store.makeRoom();
+  int committed = 0;
+  while (const auto txn = store.beginShort()) {
+    txn->put(std::to_string(committed++), "value");
+    txn->commit();
+  }
+  CHECK(committed > 900);
+  CHECK(below.transactions == 0);
+  CHECK(store.snapshot()->get("0") == "value");
+
+  REQUIRE(store.flush());
+  CHECK(store.beginShort() == nullptr);  // that may have used up the room
+  store.makeRoom();
+  CHECK(store.beginShort() != nullptr);
+  {
+    const auto other = store.begin();
+    std::thread([&] { committed = store.beginShort() != nullptr ? 1 : 0; }).join();
+    CHECK(committed == 0);
+  }
+  below.room = Room::kReserve;
+  store.makeRoom();
+  CHECK(store.beginShort() == nullptr);
+}
+
+TEST_CASE("a short transaction that has failed cannot commit, and leaves no trace", "[mds]") {
+  WatchedStore below;
+  for (size_t i = 0; i <= BufferedStore::kShortRecordsMax; ++i) commitOne(below, std::to_string(i));
+  BufferedStore store(below);
+  store.makeRoom();
+  auto txn = store.beginShort();
+  txn->put("new", "value");
+  SECTION("it needs the disk") {
+    CHECK_THROWS_AS(txn->get("cold"), NotInMemory);
+  }
+  SECTION("it reads too much") {
+    CHECK_THROWS(txn->forEach("", [](auto, auto) {}));
+  }
+  SECTION("it fills the buffer") {
+    txn->put("large", std::string(BufferedStore::kRoomBytesDefault, 'v'));
+  }
+  CHECK_THROWS(txn->commit());
+  txn = nullptr;
+  CHECK(!store.begin()->get("new").has_value());
+  CHECK(store.changesDigest() == 0);
 }
 
 }  // namespace trainfs::mds::buffered_store_test

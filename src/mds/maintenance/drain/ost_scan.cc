@@ -41,9 +41,11 @@ class OstScan {
  private:
   void read(const View& view, std::string_view key, std::string_view value) {
     if (key.starts_with(kReservationsPrefix)) {
-      const Reservation reservation = decodeReservation(value);
-      for (const uint32_t ost : addPending(reservation.layout))
-        if (table_.config().isDraining(ost)) step_.heldDirectories.insert(reservation.directory);
+      const auto range = decodeReservedRange(inodeIn(key), value);
+      range.forEachUnused([&](InodeId, const Layout& layout) {
+        for (const uint32_t ost : addPending(layout))
+          if (table_.config().isDraining(ost)) step_.heldDirectories.insert(range.directory);
+      });
     } else if (key.starts_with(kMovesPrefix)) {
       addPending(decodeMove(inodeIn(key), value).target);
     } else if (key.starts_with(kGarbagePrefix)) {

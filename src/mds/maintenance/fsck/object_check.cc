@@ -7,11 +7,12 @@
 
 #include "mds/cluster/services/reaper.h"
 #include "mds/maintenance/fsck/check_limits.h"
-#include "mds/readers/touch.h"
 #include "mds/maintenance/fsck/in_parallel.h"
+#include "mds/readers/touch.h"
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
+#include "mds/state/namespace/reserved_numbers.h"
 #include "mds/state/namespace/shares.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
@@ -60,7 +61,7 @@ bool isToBeDestroyed(const View& view, const ObjectId& object) {
 // Or a mover has, for a layout that is not installed yet.
 bool isReserved(const View& view, const ObjectId& object) {
   if (isMoveTarget(view, object)) return true;
-  return view.get(reservationKey(object.inode)).has_value();
+  return mayBeReserved(view, object.inode);
 }
 
 // No file has it, there, nor will any: numbers of inodes and of their layouts are used once, and a

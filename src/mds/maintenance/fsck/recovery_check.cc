@@ -10,6 +10,7 @@
 #include "mds/readers/touch.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
+#include "mds/state/namespace/reserved_numbers.h"
 #include "mds/state/namespace/shares.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
@@ -26,7 +27,7 @@ bool isKnownObject(const View& view, const ObjectId& object) {
     const auto components = decodeLayoutOf(*file).components;
     return object.component < components.size() && components[object.component].instantiated();
   }
-  return isMoveTarget(view, object) || view.get(reservationKey(object.inode)) ||
+  return isMoveTarget(view, object) || mayBeReserved(view, object.inode) ||
          view.get(garbageKey(object.inode, object.generation)) ||
          view.get(replacedKey(object.inode, object.generation));
 }

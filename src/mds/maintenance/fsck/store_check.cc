@@ -108,7 +108,7 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
       return requireSession("directory hold belongs to a missing session: session",
                             parseHoldKey(key).first.value);
     case 'N':
-      if (const auto reserved = decodeReservation(value);
+      if (const auto reserved = decodeReservedRange(inodeIn(key), value);
           !holdsDirectory(view_, reserved.session, reserved.directory))
         problem("inode number is reserved for a missing hold: inode", inodeIn(key).value);
       return;

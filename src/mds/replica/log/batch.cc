@@ -35,6 +35,12 @@ bool applyAll(Txn& txn, const std::vector<const Command*>& commands,
   return true;
 }
 
+void commitEntry(Txn& txn, size_t commands, Time now, const LogPosition& at) {
+  setApplied(txn, appliedCount(txn) + commands, now);
+  setPosition(txn, at);
+  txn.commit();
+}
+
 // The others of the batch must not notice one that fails: they are applied again without it.
 std::vector<Applied> applyCommands(Store& store, const std::vector<const Command*>& commands,
                                    const LogPosition& at,
@@ -43,9 +49,7 @@ std::vector<Applied> applyCommands(Store& store, const std::vector<const Command
   for (;;) {
     auto txn = store.begin();
     if (!applyAll(*txn, commands, results, stopsAtDamage)) continue;
-    setApplied(*txn, appliedCount(*txn) + commands.size(), commands.back()->now);
-    setPosition(*txn, at);
-    txn->commit();
+    commitEntry(*txn, commands.size(), commands.back()->now, at);
     return results;
   }
 }
@@ -56,6 +60,21 @@ std::vector<Applied> applyCommands(Store& store, const std::vector<const Command
 std::vector<Applied> applyBatch(Store& store, const std::vector<const Command*>& commands,
                                 const LogPosition& at) {
   return applyCommands(store, commands, at, [&] { return store.damage().stopsReplica(); });
+}
+
+std::optional<std::vector<Applied>> tryApplyShort(Store& store,
+                                                  const std::vector<Command>& commands,
+                                                  const LogPosition& at) {
+  std::vector<Applied> results;
+  try {
+    const auto txn = store.beginShort();
+    if (txn == nullptr) return std::nullopt;
+    for (const auto& command : commands) results.push_back({apply(command, *txn), nullptr});
+    commitEntry(*txn, commands.size(), commands.back().now, at);
+  } catch (...) {
+    return std::nullopt;
+  }
+  return results;
 }
 
 void applyEntry(Store& store, const LogEntry& entry, uint64_t index) {

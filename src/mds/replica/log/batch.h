@@ -5,6 +5,7 @@
 #include <kj/exception.h>
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "mds/state/model/command.h"
@@ -23,7 +24,12 @@ struct Applied {
 // refused.
 std::vector<Applied> applyBatch(Store& store, const std::vector<const Command*>& commands,
                                 const LogPosition& at);
-// The same for an entry of any kind, as the log has it.
+// The same in a short transaction (Store::beginShort). Nothing if there is none, or if anything
+// fails in it: nothing has changed then, and applyBatch() must do it.
+std::optional<std::vector<Applied>> tryApplyShort(Store& store,
+                                                  const std::vector<Command>& commands,
+                                                  const LogPosition& at);
+// As applyBatch(), for an entry of any kind, as the log has it.
 void applyEntry(Store& store, const LogEntry& entry, uint64_t index);
 
 }  // namespace trainfs::mds

@@ -15,11 +15,23 @@ namespace {
 
 // A full disk is asked again after this.
 constexpr auto kRoomPause = std::chrono::seconds(1);
+// The event loop applies entries up to this size. For them, two hand-overs cost more than the work.
+// A busy MDS has larger entries, and so still uses both threads.
+constexpr size_t kChangesOnLoopMax = 6, kEntryBytesOnLoopMax = 2 * kKiB;
+
+size_t changesIn(const std::vector<Command>& commands) {
+  size_t changes = 0;
+  for (const auto& command : commands) {
+    const auto* batch = std::get_if<BatchOp>(&command.op);
+    changes += batch != nullptr ? batch->changes.size() : 1;
+  }
+  return changes;
+}
 
 }  // namespace
 
-JournalWriter::JournalWriter(Journal& journal, StorageTimers* timers)
-    : journal_(journal), timers_(timers), answering_(nullptr) {
+JournalWriter::JournalWriter(Journal& journal, kj::UnixEventPort& port, StorageTimers* timers)
+    : journal_(journal), timers_(timers), bell_(port), answering_(nullptr) {
   answering_ = answerForever().eagerlyEvaluate([](kj::Exception&& e) {
     spdlog::critical("cannot deliver the results of log writes, stopping: {}", words(e));
     std::abort();
@@ -42,6 +54,7 @@ JournalWriter::~JournalWriter() noexcept(false) {
 // ---- event loop ----
 
 void JournalWriter::add(Job job) {
+  job.number = ++added_;
   {
     std::lock_guard lock(mutex_);
     queued_.push_back(std::move(job));
@@ -49,37 +62,71 @@ void JournalWriter::add(Job job) {
   wake_.notify_one();
 }
 
+void JournalWriter::answer(Job& job) {
+  answered_ = std::max(answered_, job.number);
+  job.answer();
+}
+
 kj::Promise<void> JournalWriter::answerForever() {
   for (;;) {
-    auto bell = kj::newPromiseAndCrossThreadFulfiller<void>();
     std::deque<Job> done;
     {
       std::lock_guard lock(mutex_);
       done.swap(done_);
-      if (done.empty()) bell_ = kj::mv(bell.fulfiller);
+      isRung_ = false;
     }
-    for (auto& job : done) job.answer();
-    if (done.empty()) co_await bell.promise;
+    for (auto& job : done) answer(job);
+    co_await bell_.wait();
   }
 }
 
-kj::Promise<void> JournalWriter::perform(std::function<void()> act) {
+kj::Promise<void> JournalWriter::perform(std::function<void()> act, bool isQuiet) {
   auto pair = kj::newPromiseAndFulfiller<void>();
   auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(pair.fulfiller));
-  add({std::move(act), [fulfiller] { (*fulfiller)->fulfill(); }});
+  add({std::move(act), [fulfiller] { (*fulfiller)->fulfill(); }, isQuiet});
   return kj::mv(pair.promise);
 }
 
-kj::Promise<void> JournalWriter::append(uint64_t firstIndex, std::vector<LogEntry> entries) {
-  return perform([this, firstIndex, entries = std::move(entries)] {
+std::function<void()> JournalWriter::appending(uint64_t firstIndex, std::vector<LogEntry> entries) {
+  return [this, firstIndex, entries = std::move(entries)] {
     auto begun = std::chrono::steady_clock::now();
     journal_.append(firstIndex, entries);
     if (timers_ != nullptr) timers_->log.add(std::chrono::steady_clock::now() - begun, false);
-  });
+  };
+}
+
+kj::Promise<void> JournalWriter::append(uint64_t firstIndex, std::vector<LogEntry> entries) {
+  return perform(appending(firstIndex, std::move(entries)));
+}
+
+kj::Promise<void> JournalWriter::appendQuietly(uint64_t firstIndex, std::vector<LogEntry> entries) {
+  return perform(appending(firstIndex, std::move(entries)), true);
+}
+
+// Other jobs are left to answerForever(). Answered from here, the results of an entry could
+// overtake those of the one before, whose promise has resolved but not yet run.
+void JournalWriter::reportAppends() {
+  std::lock_guard lock(mutex_);
+  reportedUpTo_ = added_;
+  for (; !done_.empty() && done_.front().isQuiet; done_.pop_front()) answer(done_.front());
+}
+
+// With an idle writer, the entry is in the log and the earlier ones are applied.
+std::optional<std::vector<Applied>> JournalWriter::tryApplyOnLoop(
+    uint64_t index, const LogEntry& entry, const std::vector<Command>& commands) {
+  if (answered_ != added_ || commands.empty() || changesIn(commands) > kChangesOnLoopMax ||
+      entry.bytes->size() > kEntryBytesOnLoopMax || journal_.store().damage().isFound())
+    return std::nullopt;
+  const auto begun = std::chrono::steady_clock::now();
+  auto results = tryApplyShort(journal_.store(), commands, {index, entry.term});
+  if (results && timers_ != nullptr)
+    timers_->store.add(std::chrono::steady_clock::now() - begun, false);
+  return results;
 }
 
 kj::Promise<std::vector<Applied>> JournalWriter::apply(uint64_t index, LogEntry entry,
                                                        std::vector<Command> commands) {
+  if (auto results = tryApplyOnLoop(index, entry, commands)) return *std::move(results);
   struct Work {
     LogEntry entry;
     std::vector<Command> commands;
@@ -130,16 +177,16 @@ void JournalWriter::readForever() {
     job.act();
     lock.lock();
     done_.push_back(std::move(job));
-    ring();
+    ring(lock);
+    lock.lock();
   }
 }
 
-// mutex_ held.
-void JournalWriter::ring() {
-  KJ_IF_MAYBE (bell, bell_) {
-    (*bell)->fulfill();
-    bell_ = nullptr;
-  }
+// Unlocks first, because the woken loop may run in place of this thread.
+void JournalWriter::ring(std::unique_lock<std::mutex>& lock) {
+  const bool wasRung = std::exchange(isRung_, true);
+  lock.unlock();
+  if (!wasRung) bell_.ring();
 }
 
 // ---- writer thread ----
@@ -163,11 +210,14 @@ void JournalWriter::write() {
       spdlog::critical("cannot commit to the metadata store, stopping: {}", words(*exception));
       std::abort();
     }
-    std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     done_.push_back(std::move(job));
     // What belongs together is answered together: the bell waits for the last one.
     if (!queued_.empty() && done_.size() < 2) continue;
-    ring();
+    const auto isAwaited = [&](const Job& one) {
+      return !one.isQuiet || one.number <= reportedUpTo_;
+    };
+    if (std::ranges::any_of(done_, isAwaited)) ring(lock);
   }
 }
 

@@ -1,6 +1,6 @@
 // The thread that writes an MDT: what the event loop wants done with the journal and its store, one
-// after the other. A second thread reads old log entries. Made, called and destroyed on one event
-// loop.
+// after the other. While it is idle, the loop applies short entries itself. A second thread reads
+// old log entries. Made, called and destroyed on one event loop.
 #pragma once
 
 #include <atomic>
@@ -10,6 +10,7 @@
 #include <mutex>
 #include <thread>
 
+#include "mds/base/doorbell.h"
 #include "mds/base/statistics.h"
 #include "mds/replica/log/journal.h"
 #include "mds/replica/log/replica_storage.h"
@@ -19,7 +20,7 @@ namespace trainfs::mds {
 class JournalWriter final : public ReplicaStorage {
  public:
   // `timers`: outlive it; null: nobody counts.
-  explicit JournalWriter(Journal& journal, StorageTimers* timers = nullptr);
+  JournalWriter(Journal& journal, kj::UnixEventPort& port, StorageTimers* timers = nullptr);
   // What was asked for is still done; its promises are dropped.
   ~JournalWriter() noexcept(false) override;
 
@@ -45,6 +46,8 @@ class JournalWriter final : public ReplicaStorage {
   kj::Promise<void> readInBackground(std::function<void()> read) override;
 
   kj::Promise<void> append(uint64_t firstIndex, std::vector<LogEntry> entries) override;
+  kj::Promise<void> appendQuietly(uint64_t firstIndex, std::vector<LogEntry> entries) override;
+  void reportAppends() override;
   kj::Promise<std::vector<Applied>> apply(uint64_t index, LogEntry entry,
                                           std::vector<Command> commands) override;
   Room room() override { return room_; }
@@ -54,12 +57,19 @@ class JournalWriter final : public ReplicaStorage {
   struct Job {
     std::function<void()> act;     // the writer's
     std::function<void()> answer;  // the event loop's, then
+    bool isQuiet = false;          // see appendQuietly()
+    uint64_t number = 0;           // among the writer's jobs, from 1 on; 0: a read
   };
   void add(Job job);
-  kj::Promise<void> perform(std::function<void()> act);  // resolves when that is done
+  void answer(Job& job);
+  // Resolves when that is done.
+  kj::Promise<void> perform(std::function<void()> act, bool isQuiet = false);
+  std::function<void()> appending(uint64_t firstIndex, std::vector<LogEntry> entries);
+  std::optional<std::vector<Applied>> tryApplyOnLoop(uint64_t index, const LogEntry& entry,
+                                                     const std::vector<Command>& commands);
   void write();
   void readForever();
-  void ring();
+  void ring(std::unique_lock<std::mutex>& lock);
   void look();
   std::vector<Applied> applyWhenThereIsRoom(uint64_t index, const LogEntry& entry,
                                             const std::vector<Command>& commands);
@@ -68,17 +78,18 @@ class JournalWriter final : public ReplicaStorage {
   Journal& journal_;
   StorageTimers* const timers_;
   std::atomic<Room> room_ = Room::kPlenty;
+  uint64_t added_ = 0, answered_ = 0;  // the numbers of the last such jobs; the event loop's
 
-  std::mutex mutex_;              // over what follows, to bell_
+  std::mutex mutex_;              // over what follows, to isRung_
   std::condition_variable wake_;  // of the writer
   std::condition_variable wakeReader_;
   std::deque<Job> queued_, done_;
   std::deque<Job> reads_;  // at most one for each replica, and one for the scrub
   bool stopping_ = false;
-  // Rung by the writer when done_ stops being empty: one hop between threads for what is done
-  // together.
-  kj::Maybe<kj::Own<kj::CrossThreadPromiseFulfiller<void>>> bell_;
+  uint64_t reportedUpTo_ = 0;  // jobs up to this number are no longer quiet
+  bool isRung_ = false;        // one hop between threads for what is done together
 
+  Doorbell bell_;
   kj::Promise<void> answering_;
   std::thread writer_, reader_;
 };

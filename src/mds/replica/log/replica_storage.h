@@ -55,6 +55,12 @@ class ReplicaStorage {
   // Once damage has stopped the replica, these two may resolve without having done anything.
   // In place of what the log has from firstIndex on. Resolves when they are durable.
   virtual kj::Promise<void> append(uint64_t firstIndex, std::vector<LogEntry> entries) = 0;
+  // The same, but it need not resolve before the next reportAppends(). That can spare the event
+  // loop a wake-up.
+  virtual kj::Promise<void> appendQuietly(uint64_t firstIndex, std::vector<LogEntry> entries) {
+    return append(firstIndex, std::move(entries));
+  }
+  virtual void reportAppends() {}
   // The entry at that index, which was committed; the store has those before it. `commands`: what
   // is in it, where they are known; their outcomes are returned. Waits for room, if the store is
   // full.

@@ -30,10 +30,12 @@ MessageQueue::Kind MessageQueue::kindOfCall(uint64_t interface, uint16_t method)
   static const MethodId kRenewSession = methodId<rpc::Session>("renew");
   static const MethodId kRenewOst = methodId<rpc::OstLease>("renew");
   static const MethodId kDeliver = methodId<rpc::Replica>("deliver");
+  static const MethodId kAcknowledge = methodId<rpc::Replica>("acknowledge");
   static const MethodId kHello = methodId<rpc::Mds>("hello");
   static const MethodId kReplica = methodId<rpc::Mds>("replica");
   const MethodId id{interface, method};
-  if (id == kRenewSession || id == kRenewOst || id == kDeliver) return Kind::kExpress;
+  if (id == kRenewSession || id == kRenewOst || id == kDeliver || id == kAcknowledge)
+    return Kind::kExpress;
   if (id == kHello || id == kReplica) return Kind::kPrompt;
   return interface == capnp::typeId<rpc::Session>() ? Kind::kRequest : Kind::kControl;
 }

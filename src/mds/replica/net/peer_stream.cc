@@ -97,7 +97,7 @@ kj::Promise<void> PeerStream::receive() {
         if (!ending_) ending_ = PeerEnding::kClosed;
         break;
       }
-      queue_.push(kj::mv(KJ_ASSERT_NONNULL(message).reader));
+      take(kj::mv(KJ_ASSERT_NONNULL(message).reader));
       listeningSince_ = timer_.now();
       if (++messages_ % kMessagesPerYield == 0) co_await scheduler_.yield();
     }
@@ -106,6 +106,13 @@ kj::Promise<void> PeerStream::receive() {
     failure_ = messages_ == 0 ? speaksNoTrainfs(exception) : kj::cp(exception);
   }
   queue_.close();
+}
+
+void PeerStream::take(kj::Own<capnp::MessageReader> message) {
+  const auto oneWay = asOneWay(*message);
+  if (!oneWay) return queue_.push(kj::mv(message));
+  KJ_REQUIRE(*oneWay_ != nullptr, "only a replica may send Raft messages");
+  (*oneWay_)(*oneWay);
 }
 
 kj::Promise<PeerStream::Message> PeerStream::tryReadMessage(kj::ArrayPtr<kj::AutoCloseFd>,

@@ -1,7 +1,7 @@
 // The messages of one connection, within limits: how large one may be, how long the peer may be
 // silent, and how much may wait for a peer that does not take its answers: it is not read until it
-// has. Messages pass through a MessageQueue on their way to the RPC system. Belongs to the MDS
-// event loop.
+// has. Messages pass through a MessageQueue on their way to the RPC system, except for one-way
+// messages. Belongs to the MDS event loop.
 #pragma once
 
 #include <capnp/rpc-twoparty.h>
@@ -10,9 +10,11 @@
 #include <kj/timer.h>
 
 #include <functional>
+#include <memory>
 #include <optional>
 
 #include "mds/replica/net/message_queue.h"
+#include "mds/replica/net/one_way.h"
 #include "mds/replica/net/peer_ending.h"
 #include "mds/replica/net/request_scheduler.h"
 #include "trainfs/types.h"
@@ -43,6 +45,9 @@ class PeerStream final : public capnp::MessageStream {
                           std::function<bool()> mayBeSilent = nullptr);
   PeerEnding ending() const { return ending_.value_or(PeerEnding::kOther); }
 
+  // A one-way message ends the connection while this is empty.
+  const std::shared_ptr<OneWayHandler>& oneWayHandler() const { return oneWay_; }
+
   // Why nothing more can be read, if it is not the peer's orderly end.
   const kj::Maybe<kj::Exception>& failure() const { return failure_; }
 
@@ -58,6 +63,7 @@ class PeerStream final : public capnp::MessageStream {
 
  private:
   kj::Promise<void> receive();
+  void take(kj::Own<capnp::MessageReader> message);
   void noteFailure(const kj::Exception& exception);
   bool hasUnreadInput() const;
   bool hasRoomForAnswers() const;
@@ -78,6 +84,7 @@ class PeerStream final : public capnp::MessageStream {
   size_t writingBytes_ = 0;  // of the one write under way
   kj::Maybe<kj::Exception> failure_;
   std::optional<PeerEnding> ending_;
+  const std::shared_ptr<OneWayHandler> oneWay_ = std::make_shared<OneWayHandler>();
   MessageQueue queue_;
   kj::Promise<void> receiving_;
 };

@@ -115,6 +115,7 @@ void Replica::start() {
 
 void Replica::handle(Consensus::Effects effects) {
   if (!takesPart()) return;
+  if (!appending_.empty()) storage_.reportAppends();
   if (!isDamaged()) damage_.setReplicated(!(isAlone() && consensus_.isLeader()));
   if (effects.voted) storage_.saveVote(consensus_.vote());
   if (effects.install) return noteCopyFrom(effects.installFrom);
@@ -136,7 +137,11 @@ void Replica::persist(uint64_t firstIndex, std::vector<LogEntry> entries) {
   if (firstIndex < tailFirst_) tail_.clear(), tailFirst_ = firstIndex;
   tail_.resize(firstIndex - tailFirst_);
   tail_.insert(tail_.end(), entries.begin(), entries.end());
-  tasks_.add(storage_.append(firstIndex, std::move(entries)).then([this] { persisted(); }));
+  // A leader commits nothing before a follower has replied, which is a step of its own.
+  const bool canWait = consensus_.isLeader() && !isAlone();
+  auto durable = canWait ? storage_.appendQuietly(firstIndex, std::move(entries))
+                         : storage_.append(firstIndex, std::move(entries));
+  tasks_.add(durable.then([this] { persisted(); }));
 }
 
 void Replica::persisted() {

@@ -13,7 +13,27 @@ namespace {
 
 constexpr kj::Duration kPatience = 3 * kj::SECONDS;  // with each step
 
+auto withServerId(auto use) {
+  capnp::word scratch[4] = {};
+  capnp::MallocMessageBuilder message(scratch);
+  auto id = message.getRoot<capnp::rpc::twoparty::VatId>();
+  id.setSide(capnp::rpc::twoparty::Side::SERVER);
+  return use(id.asReader());
+}
+
 }  // namespace
+
+ReplicaConnection::ReplicaConnection(kj::Own<kj::AsyncIoStream> given)
+    : stream(kj::mv(given)),
+      network(*stream, capnp::rpc::twoparty::Side::CLIENT),
+      system(capnp::makeRpcClient(network)),
+      mds(withServerId([&](auto id) { return system.bootstrap(id); }).castAs<rpc::Mds>()) {}
+
+// The network reports no disconnection while a reference to its connection exists.
+kj::Own<capnp::OutgoingRpcMessage> ReplicaConnection::newMessage(size_t words) {
+  auto server = withServerId([&](auto id) { return network.connect(id); });
+  return KJ_ASSERT_NONNULL(server)->newOutgoingMessage(static_cast<kj::uint>(words));
+}
 
 kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
                                                         const std::string& address,
@@ -67,6 +87,7 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
   auto response = co_await network.timer.timeoutAfter(kPatience, request.send());
   KJ_REQUIRE(response.getError() == 0, "the replica refused the request", response.getMessage());
   connection->replica = response.getReplica();
+  connection->takesOneWay = response.getTakesOneWay();
   co_return kj::mv(connection);
 }
 

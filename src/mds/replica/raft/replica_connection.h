@@ -37,13 +37,17 @@ struct ServerGreeting {
 };
 
 struct ReplicaConnection {
-  explicit ReplicaConnection(kj::Own<kj::AsyncIoStream> given)
-      : stream(kj::mv(given)), rpc(*stream), mds(rpc.bootstrap().castAs<rpc::Mds>()) {}
+  explicit ReplicaConnection(kj::Own<kj::AsyncIoStream> given);
+
+  // A message that is sent in order with the calls. `words`: about its size.
+  kj::Own<capnp::OutgoingRpcMessage> newMessage(size_t words);
 
   kj::Own<kj::AsyncIoStream> stream;
-  capnp::TwoPartyClient rpc;
+  capnp::TwoPartyVatNetwork network;
+  capnp::RpcSystem<capnp::rpc::twoparty::VatId> system;
   trainfs::rpc::Mds::Client mds;
   trainfs::rpc::Replica::Client replica = nullptr;
+  bool takesOneWay = false;
   std::vector<std::string> servers;  // of its MDT, as it says; none if it is the only one
   ServerGreeting greeting;
 };

@@ -8,7 +8,7 @@
 
 #include "mds/base/condition.h"
 #include "mds/replica/raft/identity_keeper.h"
-#include "mds/replica/raft/replica_wire.h"
+#include "mds/replica/raft/raft_sender.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
@@ -16,9 +16,6 @@ namespace trainfs::mds {
 namespace {
 
 constexpr size_t kQueuedLettersMax = 64;  // letters
-// Letters that were sent and not answered: what a slow replica costs in memory.
-constexpr uint32_t kUnderWayMax = 64;
-constexpr kj::Duration kLetterAnswerMax = 5 * kj::SECONDS;
 // After a lost connection, and after an attempt that failed.
 constexpr kj::Duration kReconnectDelay = 50 * kj::MILLISECONDS,
                        kRetryDelay = 500 * kj::MILLISECONDS;
@@ -60,43 +57,17 @@ class ReplicaLinks::Link {
   }
 
  private:
-  // Answers, in any order, of one connection.
-  struct UnderWay final : kj::TaskSet::ErrorHandler {
-    explicit UnderWay(Condition& changed) : changed(changed), tasks(*this) {}
-    void taskFailed(kj::Exception&& exception) override {
-      failure = kj::mv(exception);
-      changed.notify();
-    }
-    Condition& changed;
-    uint32_t letters = 0;
-    kj::Maybe<kj::Exception> failure;
-    kj::TaskSet tasks;
-  };
-
   // Until the connection is lost, which an answer that does not come means, too.
   kj::Promise<void> deliver(ReplicaConnection& connection) {
-    UnderWay underWay(more_);
-    underWay.tasks.add(connection.rpc.onDisconnect().then([]() -> kj::Promise<void> {
-      return KJ_EXCEPTION(DISCONNECTED, "the connection was closed");
-    }));
-    const auto& keeper = *identity_.keeper;
-    uint64_t versionSent = 0;
-    while (!moved_ && keeper.superseded().empty()) {
-      KJ_IF_MAYBE (failure, underWay.failure) kj::throwFatalException(kj::mv(*failure));
-      if (waiting_.empty() || underWay.letters == kUnderWayMax) {
+    RaftSender sender(connection, timer_, *identity_.keeper, more_);
+    while (!moved_ && identity_.keeper->superseded().empty()) {
+      sender.requireConnected();
+      if (waiting_.empty() || sender.isFull()) {
         co_await more_.wait();
         continue;
       }
-      auto request = connection.replica.deliverRequest();
-      encode(waiting_.front(), request.initLetter());
-      if (std::exchange(versionSent, keeper.version()) != keeper.version())
-        keeper.encode(request.getLetter().initKnown());
+      sender.send(waiting_.front());
       waiting_.pop_front();
-      ++underWay.letters;
-      underWay.tasks.add(
-          timer_.timeoutAfter(kLetterAnswerMax, request.send().ignoreResult()).then([&] {
-            if (underWay.letters-- == kUnderWayMax) more_.notify();
-          }));
     }
   }
 

@@ -58,11 +58,12 @@ bool mayBeNewerThanMdt(Store& store, rpc::OstRegistration::Reader ost) {
 class MdsRpc final : public rpc::Mds::Server {
  public:
   MdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer, std::shared_ptr<bool> served,
-         std::shared_ptr<SessionTie> tie)
+         std::shared_ptr<SessionTie> tie, std::shared_ptr<OneWayHandler> oneWay)
       : endpoint_(std::move(endpoint)),
         peer_(std::move(peer)),
         served_(std::move(served)),
-        tie_(std::move(tie)) {}
+        tie_(std::move(tie)),
+        oneWay_(std::move(oneWay)) {}
 
   // A follower throws at once for most commands, so only the server that runs one audits it.
   DispatchCallResult dispatchCall(uint64_t interface, uint16_t method, AnyCall call) override {
@@ -296,6 +297,7 @@ class MdsRpc final : public rpc::Mds::Server {
   const Peer peer_;
   const std::shared_ptr<bool> served_;
   std::shared_ptr<SessionTie> tie_;
+  const std::shared_ptr<OneWayHandler> oneWay_;
   ConnectionLimit::Slot slot_{endpoint_->connections};
   bool hasSession_ = false;
   ServerPeer serverPeer_{endpoint_->serverPeers, peer_};
@@ -537,7 +539,8 @@ kj::Promise<void> MdsRpc::replica(ReplicaContext context) {
     return kj::READY_NOW;
   }
   serverPeer_.identify("replica", from.address);
-  results.setReplica(makeReplicaRpc(endpoint_, from));
+  results.setReplica(makeReplicaRpc(endpoint_, from, *oneWay_));
+  results.setTakesOneWay(true);
   return kj::READY_NOW;
 }
 
@@ -700,8 +703,10 @@ kj::Promise<void> MdsRpc::upgrade(UpgradeContext context) {
 }  // namespace
 
 rpc::Mds::Client makeMdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer,
-                            std::shared_ptr<bool> served, std::shared_ptr<SessionTie> tie) {
-  return kj::heap<MdsRpc>(std::move(endpoint), std::move(peer), std::move(served), std::move(tie));
+                            std::shared_ptr<bool> served, std::shared_ptr<SessionTie> tie,
+                            std::shared_ptr<OneWayHandler> oneWay) {
+  return kj::heap<MdsRpc>(std::move(endpoint), std::move(peer), std::move(served), std::move(tie),
+                          std::move(oneWay));
 }
 
 }  // namespace trainfs::mds

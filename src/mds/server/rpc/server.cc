@@ -115,7 +115,8 @@ struct Server::Connection {
         messages(*stream, server.timer_, server.scheduler_, patience),
         network(messages, capnp::rpc::twoparty::Side::SERVER),
         deposed(server.endpoint_->deposed),
-        system(capnp::makeRpcServer(network, makeMdsRpc(server.endpoint_, peer, served, tie))) {
+        system(capnp::makeRpcServer(
+            network, makeMdsRpc(server.endpoint_, peer, served, tie, messages.oneWayHandler()))) {
     // Calls that wait for their answers; a list of open files is the largest.
     system.setFlowLimit(kMessageBytesMax / sizeof(capnp::word));
   }

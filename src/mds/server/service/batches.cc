@@ -63,6 +63,14 @@ void applyGuard(RenameGuards& guards, const Session& session, BatchedChange& ren
   rename.inode = kNoInode;
 }
 
+// The layouts form a series, unless placement has changed the pool in between.
+HoldDirectoryOp holdOperation(const View& view, InodeId directory, const HoldGrant& grant) {
+  auto series = LayoutSeries::of(grant.layouts);
+  if (!series || featureLevels(view).level < kLevelSmallFiles)
+    return {directory, grant.first, grant.layouts};
+  return {directory, grant.first, {std::move(series->first)}, std::move(series->moreChains)};
+}
+
 }  // namespace
 
 // ---- holds ----
@@ -179,7 +187,7 @@ kj::Promise<Result<HoldGrant>> Operations::holdDirectory(std::shared_ptr<Session
   }
   Command command{.session = session->id,
                   .now = parts_.choices.now(),
-                  .op = HoldDirectoryOp{directory, grant.first, grant.layouts}};
+                  .op = holdOperation(*parts_.store.snapshot(), directory, grant)};
   const auto outcome = co_await parts_.log.append(std::move(command));
   // Over a newer connection the client may have got the hold since. It returns it on a recall.
   if (outcome.error != 0 && isNew && session->attachment == attachment)

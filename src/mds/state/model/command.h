@@ -513,12 +513,19 @@ struct HoldDirectoryOp {
   InodeId directory;
   InodeId first;                // chosen by the leader, above every number used before
   std::vector<Layout> layouts;  // placed; one for each reserved number
+  // If there are any, `layouts` has only the first one of a LayoutSeries.
+  std::vector<ChainId> moreChains = {};
 
   static constexpr uint8_t kNumber = 38;
-  FeatureLevel featureLevel() const { return kLevelAsyncDirops; }
+  FeatureLevel featureLevel() const {
+    return moreChains.empty() ? kLevelAsyncDirops : kLevelSmallFiles;
+  }
   Growth growth() const { return Growth::kGrows; }
   Footprint footprint() const { return Footprint::ofService(directory); }
-  static void fields(auto& codec, auto& op) { codec(op.directory, op.first, op.layouts); }
+  static void fields(auto& codec, auto& op) {
+    codec(op.directory, op.first, op.layouts);
+    codec.since(kCommandVersion + kLevelSmallFiles, op.moreChains);
+  }
 };
 
 struct BatchOp {

@@ -23,7 +23,7 @@
 //   'R' inode generation:32 holder       a file that shares these objects
 //   'Y' inode generation:32              layout record of replaced objects that are kept
 //   'H' session directory                hold of a directory
-//   'N' inode                            inode number that is reserved for a hold
+//   'N' inode                            inode numbers up to this one, reserved for a hold
 //   'C' name                             configuration and counters
 //   'C' "ost/" index:32                  OST record
 //   'C' "commits/" index:32              how far the index of that OST has got

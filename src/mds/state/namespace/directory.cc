@@ -57,6 +57,15 @@ Result<std::string> freeEntryKey(const View& view, const InodeRecord& directory,
   return entryKey(inode, {hash, static_cast<uint16_t>(ordinal)}, name);
 }
 
+Result<std::string> newEntryKey(const View& view, const InodeRecord& directory,
+                                std::string_view name) {
+  const InodeId inode = directory.attributes.inode;
+  const uint64_t hash = nameHash(directory.hashSeed, name);
+  if (!view.hasAny(entryHashPrefix(inode, hash))) return entryKey(inode, {hash, 0}, name);
+  if (findEntry(view, directory, name)) return Errno(EEXIST);
+  return freeEntryKey(view, directory, name);
+}
+
 EntryRecord entryFor(const InodeRecord& inode) {
   // DT_* are the type bits of st_mode, shifted (IFTODT in <dirent.h>).
   return {.inode = inode.attributes.inode,

@@ -35,6 +35,9 @@ bool isEmpty(const View& view, InodeId directory);
 // names of the same hash.
 Result<std::string> freeEntryKey(const View& view, const InodeRecord& directory,
                                  std::string_view name);
+// The same if the name may exist: EEXIST.
+Result<std::string> newEntryKey(const View& view, const InodeRecord& directory,
+                                std::string_view name);
 
 EntryRecord entryFor(const InodeRecord& inode);
 

@@ -5,7 +5,6 @@
 #include <cerrno>
 
 #include "mds/state/model/keys.h"
-#include "mds/state/model/record_codec.h"
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/inodes.h"
 #include "trainfs/base/codec.h"
@@ -22,33 +21,27 @@ std::string encodeHold(const std::vector<NumberRange>& ranges) {
   return writer.take();
 }
 
-std::string encodeReservation(SessionId session, InodeId directory, const Layout& layout) {
-  RecordEncoder encoder(kRecordVersion);
-  encoder(session, directory, layout);
-  return encoder.take();
-}
-
-std::vector<InodeId> unusedNumbers(const View& view, NumberRange range, size_t most = SIZE_MAX) {
-  std::vector<InodeId> unused;
+// The keys of the grant's records, which have its unused numbers.
+std::vector<std::string> recordsOf(const View& view, NumberRange range, size_t most = SIZE_MAX) {
+  std::vector<std::string> keys;
   view.scan(reservationKey(range.first), kReservationsPrefix,
             [&](std::string_view key, std::string_view) {
-              const InodeId inode = inodeIn(key);
-              if (inode.value - range.first.value >= range.count) return false;
-              unused.push_back(inode);
-              return unused.size() < most;
+              if (inodeIn(key).value - range.first.value >= range.count) return false;
+              keys.emplace_back(key);
+              return keys.size() < most;
             });
-  return unused;
+  return keys;
 }
 
-// Erases the hold record, and returns the numbers that are still reserved for it.
-std::vector<InodeId> eraseHold(Txn& txn, const std::string& key) {
-  std::vector<InodeId> unused;
+// Erases the hold record, and returns the keys of its reservation records.
+std::vector<std::string> eraseHold(Txn& txn, const std::string& key) {
+  std::vector<std::string> records;
   const auto bytes = txn.get(key);
-  if (!bytes) return unused;
+  if (!bytes) return records;
   for (const auto& range : decodeHold(*bytes))
-    for (const InodeId inode : unusedNumbers(txn, range)) unused.push_back(inode);
+    for (auto& record : recordsOf(txn, range)) records.push_back(std::move(record));
   txn.erase(key);
-  return unused;
+  return records;
 }
 
 }  // namespace
@@ -65,21 +58,6 @@ std::vector<NumberRange> decodeHold(std::string_view bytes) {
   return ranges;
 }
 
-Reservation decodeReservation(std::string_view bytes) {
-  RecordDecoder decoder(bytes);
-  Reservation reservation;
-  decoder(reservation.session, reservation.directory, reservation.layout);
-  KJ_REQUIRE(decoder.version() == kRecordVersion && decoder.finished(),
-             "corrupt inode reservation record");
-  return reservation;
-}
-
-std::optional<Reservation> findReservation(const View& view, InodeId inode) {
-  const auto bytes = view.get(reservationKey(inode));
-  if (!bytes) return std::nullopt;
-  return decodeReservation(*bytes);
-}
-
 bool holdsDirectory(const View& view, SessionId session, InodeId directory) {
   return view.get(holdKey(session, directory)).has_value();
 }
@@ -89,34 +67,36 @@ std::vector<std::pair<SessionId, InodeId>> heldDirectories(const View& view) {
 }
 
 Status putHold(Txn& txn, SessionId session, InodeId directory, InodeId first,
-               const std::vector<Layout>& layouts) {
+               const std::vector<LayoutSeries>& layouts) {
   const auto key = holdKey(session, directory);
   std::vector<NumberRange> ranges;
   if (const auto bytes = txn.get(key)) ranges = decodeHold(*bytes);
-  std::erase_if(ranges, [&](NumberRange range) { return unusedNumbers(txn, range, 1).empty(); });
+  std::erase_if(ranges, [&](NumberRange range) { return recordsOf(txn, range, 1).empty(); });
   if (!layouts.empty()) {
     if (ranges.size() >= kGrantsPerHoldMax) return Errno(EAGAIN);
-    ranges.push_back({first, static_cast<uint32_t>(layouts.size())});
+    auto& grant = ranges.emplace_back(NumberRange{.first = first});
+    for (const auto& series : layouts) {
+      reserveNumbers(txn, session, directory, {first.value + grant.count}, series);
+      grant.count += static_cast<uint32_t>(series.size());
+    }
+    useNumber(txn, first);
+    useNumber(txn, {first.value + grant.count - 1});
   }
   txn.put(key, encodeHold(ranges));
-  if (layouts.empty()) return Done{};
-  for (size_t i = 0; i < layouts.size(); ++i)
-    txn.put(reservationKey({first.value + i}), encodeReservation(session, directory, layouts[i]));
-  useNumber(txn, first);
-  useNumber(txn, {first.value + layouts.size() - 1});
   return Done{};
 }
 
 void endHold(Txn& txn, SessionId session, InodeId directory) {
-  for (const InodeId inode : eraseHold(txn, holdKey(session, directory)))
-    txn.erase(reservationKey(inode));
+  for (const auto& record : eraseHold(txn, holdKey(session, directory))) txn.erase(record);
 }
 
 void abandonHolds(Txn& txn, SessionId session) {
   for (const auto& key : keysOf(txn, holdsPrefix(session))) {
-    for (const InodeId inode : eraseHold(txn, key)) {
-      putGarbage(txn, inode, findReservation(txn, inode)->layout);
-      txn.erase(reservationKey(inode));
+    for (const auto& record : eraseHold(txn, key)) {
+      decodeReservedRange(inodeIn(record), txn.get(record).value())
+          .forEachUnused(
+              [&](InodeId inode, const Layout& layout) { putGarbage(txn, inode, layout); });
+      txn.erase(record);
     }
   }
 }

@@ -20,6 +20,9 @@ Result<Outcome> run(const RemoveXattrOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const SetLayoutOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const InstantiateOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn);
+// The same, for a caller that knows the session's write mark and how to remove it.
+Result<Outcome> applyReport(const ReportOp& op, const Command& command, Txn& txn,
+                            const std::function<void()>& removeMark);
 Result<Outcome> run(const WriteOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const OpenWriteOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ReleaseOp& op, const Command& command, Txn& txn);

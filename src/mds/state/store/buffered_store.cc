@@ -10,6 +10,10 @@ namespace trainfs::mds {
 namespace {
 
 constexpr uint64_t kBytesToOneKey = 16 * kKiB;  // the pages of a tree of four levels
+// What most short transactions change at most. With less room, they would often start in vain.
+constexpr size_t kShortChangesUsual = 32;
+
+struct TransactionIsTooLong final : std::exception {};
 
 class SavingSnapshot final : public LongSnapshot {
  public:
@@ -47,11 +51,12 @@ class BufferedStore::Snapshot final : public View {
 
 class BufferedStore::Transaction final : public Txn {
  public:
-  Transaction(BufferedStore& store, std::unique_lock<std::mutex> writing)
+  Transaction(BufferedStore& store, std::unique_lock<std::mutex> writing,
+              std::unique_ptr<View> below)
       : store_(store),
         writing_(std::move(writing)),
         version_(store.committed_ + 1),
-        view_(std::in_place, store, version_) {}
+        view_(std::in_place, std::move(below), store, version_) {}
   ~Transaction() override {
     if (writing_) store_.buffer_->undo(version_);
   }
@@ -89,6 +94,50 @@ class BufferedStore::Transaction final : public Txn {
   uint64_t digest_ = 0;
 };
 
+// Some operations catch all exceptions of a read, so a failure must also prevent the commit.
+class BufferedStore::ShortTransaction final : public Txn {
+ public:
+  ShortTransaction(BufferedStore& store, std::unique_lock<std::mutex> writing)
+      : store_(store), inner_(store, std::move(writing), store.below_.snapshotInMemory()) {}
+
+  std::optional<std::string_view> get(std::string_view key) const override {
+    KJ_ON_SCOPE_FAILURE(hasFailed_ = true);
+    count();
+    return inner_.get(key);
+  }
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    KJ_ON_SCOPE_FAILURE(hasFailed_ = true);
+    count();
+    inner_.scan(from, prefix, [&](std::string_view key, std::string_view value) {
+      count();
+      return visit(key, value);
+    });
+  }
+  void put(std::string_view key, std::string_view value) override {
+    count();
+    inner_.put(key, value);
+  }
+  void erase(std::string_view key) override {
+    count();
+    inner_.erase(key);
+  }
+  void commit() override {
+    if (hasFailed_ || store_.isFull()) throw TransactionIsTooLong();
+    inner_.commit();
+  }
+
+ private:
+  void count() const {
+    hasFailed_ |= ++records_ > kShortRecordsMax;
+    if (hasFailed_) throw TransactionIsTooLong();
+  }
+
+  BufferedStore& store_;
+  Transaction inner_;
+  mutable size_t records_ = 0;
+  mutable bool hasFailed_ = false;
+};
+
 std::unique_ptr<View> BufferedStore::snapshot() {
   std::lock_guard lock(mutex_);
   if (committed_ == 0) return below_.snapshot();
@@ -120,14 +169,21 @@ std::unique_ptr<Txn> BufferedStore::begin() {
   std::unique_lock writing(writing_);
   if (isFull() && !writeDown())
     kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the metadata store is full"));
-  return std::make_unique<Transaction>(*this, std::move(writing));
+  return std::make_unique<Transaction>(*this, std::move(writing), below_.snapshot());
+}
+
+std::unique_ptr<Txn> BufferedStore::beginShort() {
+  std::unique_lock writing(writing_, std::try_to_lock);
+  if (!writing || !knowsRoom_ || isFull(kShortChangesUsual)) return nullptr;
+  return std::make_unique<ShortTransaction>(*this, std::move(writing));
 }
 
 Room BufferedStore::makeRoom() {
   std::lock_guard writing(writing_);
   auto room = below_.makeRoom();
-  if (!isFull()) return room;
-  return writeDown() ? below_.makeRoom() : Room::kNone;
+  if (isFull()) room = writeDown() ? below_.makeRoom() : Room::kNone;
+  knowsRoom_ = true;
+  return room;
 }
 
 bool BufferedStore::flush() {
@@ -136,8 +192,8 @@ bool BufferedStore::flush() {
 }
 
 // Pages are half full at least.
-bool BufferedStore::isFull() const {
-  uint64_t atWorst = buffer_->changes() * kBytesToOneKey + 2 * buffer_->bytes();
+bool BufferedStore::isFull(size_t moreChanges) const {
+  uint64_t atWorst = (buffer_->changes() + moreChanges) * kBytesToOneKey + 2 * buffer_->bytes();
   return atWorst > std::min(roomBytes_, below_.spareBytes());
 }
 
@@ -154,6 +210,7 @@ void BufferedStore::saveOldValues(const View& present) {
 
 bool BufferedStore::writeDown() {
   if (committed_ == 0) return true;
+  knowsRoom_ = false;
   try {
     auto txn = below_.begin();
     saveOldValues(*txn);

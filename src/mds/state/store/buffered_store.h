@@ -20,6 +20,8 @@ namespace trainfs::mds {
 class BufferedStore final : public Store {
  public:
   static constexpr uint64_t kRoomBytesDefault = 16 * kMiB;
+  // The records that a short transaction may read and change.
+  static constexpr size_t kShortRecordsMax = 256;
 
   // `below` outlives this and its snapshots, and has no other writer. What is not flushed at the
   // end is gone. What waits could at worst take `roomBytes` of it, and no more than it can spare.
@@ -37,6 +39,7 @@ class BufferedStore final : public Store {
   std::unique_ptr<LongSnapshot> longSnapshot() override;
   // Throws kj::Exception of type OVERLOADED while the buffer is full and the store below is, too.
   std::unique_ptr<Txn> begin() override;
+  std::unique_ptr<Txn> beginShort() override;
   // Nothing waits where room is not plenty, unless it does not fit: then there is none.
   Room makeRoom() override;
 
@@ -47,9 +50,10 @@ class BufferedStore final : public Store {
  private:
   class Snapshot;
   class Transaction;
+  class ShortTransaction;
 
   // writing_ held.
-  bool isFull() const;
+  bool isFull(size_t moreChanges = 0) const;
   bool writeDown();
   void saveOldValues(const View& present);
 
@@ -59,6 +63,7 @@ class BufferedStore final : public Store {
   RecentChanges changes_;
   std::atomic<uint64_t> changesDigest_ = 0;
   std::mutex writing_;  // held by a transaction, and while the buffer is written down
+  bool knowsRoom_ = false;  // nothing was written down since makeRoom(); needs only writing_
   std::mutex mutex_;    // over what follows; who changes it has both
   std::shared_ptr<WriteBuffer> buffer_ = std::make_shared<WriteBuffer>();
   WriteBuffer::Version committed_ = 0;  // of this buffer; 0: nothing

@@ -122,6 +122,9 @@ class Store {
   virtual ~Store() = default;
   virtual std::unique_ptr<View> snapshot() = 0;  // any thread
   virtual std::unique_ptr<Txn> begin() = 0;      // one at a time; it stays on its thread
+  // For a thread that must not wait. Null if the store is busy, or it is time for makeRoom(). Its
+  // calls throw if they would need the disk or take long, and commit() then throws too.
+  virtual std::unique_ptr<Txn> beginShort() { return nullptr; }
   // Any thread. The default holds a snapshot, which does not suit an LMDB store that is written.
   virtual std::unique_ptr<LongSnapshot> longSnapshot() {
     struct Held final : LongSnapshot {

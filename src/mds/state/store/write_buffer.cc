@@ -3,12 +3,18 @@
 namespace trainfs::mds {
 
 void WriteBuffer::set(std::string_view key, Value value, Version version) {
+  bytes_ += key.size() + value.value_or("").size();
+  // Only this thread changes the maps, and reads the values of this version.
+  const auto known = newest_.find(key);
+  if (known != newest_.end() && known->second->first.second == version) {
+    known->second->second = value;
+    return;
+  }
   Changes::key_type place(key, version);
   Changes::mapped_type copy(value);
-  bytes_ += key.size() + value.value_or("").size();
   std::lock_guard lock(mutex_);
-  if (const auto known = newest_.find(key); known != newest_.end()) {
-    known->second = changes_.insert_or_assign(known->second, std::move(place), std::move(copy));
+  if (known != newest_.end()) {
+    known->second = changes_.emplace_hint(known->second, std::move(place), std::move(copy));
     return;
   }
   const auto made = changes_.emplace(std::move(place), std::move(copy)).first;

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "lmdb/key_order.h"
 #include "mds/state/store/store.h"
 
 namespace trainfs::mds {
@@ -42,7 +43,7 @@ class WriteBuffer {
   struct NewestFirst {
     using is_transparent = void;
     bool operator()(const auto& a, const auto& b) const {
-      int order = std::string_view(a.first).compare(b.first);
+      int order = compareKeys(a.first, b.first);
       return order != 0 ? order < 0 : a.second > b.second;
     }
   };

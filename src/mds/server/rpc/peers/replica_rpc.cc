@@ -93,9 +93,10 @@ class StoreCopyRpc final : public rpc::StoreCopy::Server {
   RequestOrder order_;
 };
 
-class ReplicaRpc final : public rpc::Replica::Server {
+// Takes the Raft messages that one connection brings from another replica.
+class RaftInbox {
  public:
-  ReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from)
+  RaftInbox(std::shared_ptr<Endpoint> endpoint, const Member& from)
       : endpoint_(std::move(endpoint)), from_(from) {
     auto& caller = endpoint_->callers[from.id];
     caller.replica = from;
@@ -103,12 +104,12 @@ class ReplicaRpc final : public rpc::Replica::Server {
     endpoint_->membership.noteAddress(from);
   }
 
-  kj::Promise<void> deliver(DeliverContext context) override {
+  // Throws kj::Exception if it refuses the message.
+  void receive(rpc::Letter::Reader letter) {
     endpoint_->requireRunning();
     if (number_ != endpoint_->callers[from_.id].connection)
       kj::throwFatalException(
           KJ_EXCEPTION(DISCONNECTED, "the replica has switched to a newer connection"));
-    auto letter = context.getParams().getLetter();
     auto& keeper = *endpoint_->identity.keeper;
     // An older program reports no generation when it connects, but its term has it.
     if (auto wrong = keeper.admitTerm(letter.getSent().getTerm()); !wrong.empty()) {
@@ -117,8 +118,37 @@ class ReplicaRpc final : public rpc::Replica::Server {
     }
     if (letter.hasKnown()) keeper.merge(letter.getKnown());
     endpoint_->replica.receive(decode(letter, from_));
+  }
+
+  void receive(rpc::OneWay::Reader message) {
+    if (refusal_ == nullptr)
+      refusal_ = kj::runCatchingExceptions([&] { receive(message.getLetter()); });
+  }
+
+  kj::Promise<void> acknowledge() const {
+    KJ_IF_MAYBE (refusal, refusal_) return kj::cp(*refusal);
     return kj::READY_NOW;
   }
+
+ private:
+  const std::shared_ptr<Endpoint> endpoint_;
+  const Member from_;
+  uint64_t number_ = 0;
+  kj::Maybe<kj::Exception> refusal_;  // of a one-way message
+};
+
+class ReplicaRpc final : public rpc::Replica::Server {
+ public:
+  ReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from,
+             std::shared_ptr<RaftInbox> inbox)
+      : endpoint_(std::move(endpoint)), from_(from), inbox_(std::move(inbox)) {}
+
+  kj::Promise<void> deliver(DeliverContext context) override {
+    inbox_->receive(context.getParams().getLetter());
+    return kj::READY_NOW;
+  }
+
+  kj::Promise<void> acknowledge(AcknowledgeContext) override { return inbox_->acknowledge(); }
 
   kj::Promise<void> copyStore(CopyStoreContext context) override {
     if (const uint64_t term = context.getParams().getLeaderTerm(); term != 0) {
@@ -137,7 +167,7 @@ class ReplicaRpc final : public rpc::Replica::Server {
  private:
   std::shared_ptr<Endpoint> endpoint_;
   const Member from_;
-  uint64_t number_ = 0;
+  const std::shared_ptr<RaftInbox> inbox_;
 };
 
 }  // namespace
@@ -169,8 +199,11 @@ kj::Promise<void> serveReleaseReplaced(std::shared_ptr<Core> core, ReleaseReplac
   call.getResults().setError(outcome.error);
 }
 
-rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from) {
-  return kj::heap<ReplicaRpc>(std::move(endpoint), from);
+rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from,
+                                    OneWayHandler& oneWay) {
+  auto inbox = std::make_shared<RaftInbox>(endpoint, from);
+  oneWay = [inbox](rpc::OneWay::Reader message) { inbox->receive(message); };
+  return kj::heap<ReplicaRpc>(std::move(endpoint), from, std::move(inbox));
 }
 
 }  // namespace trainfs::mds

@@ -4,13 +4,16 @@
 #include <memory>
 
 #include "mds.capnp.h"
+#include "mds/replica/net/one_way.h"
 #include "mds/server/rpc/endpoint.h"
 #include "replica.capnp.h"
 
 namespace trainfs::mds {
 
-// For letters of `from`, until the next one for that replica is made.
-rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from);
+// For letters of `from`, until the next one for that replica is made. Sets `oneWay`, which
+// belongs to the same connection.
+rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from,
+                                    OneWayHandler& oneWay);
 
 // The calls of a recovery checkpoint, which copies the store as a replica does. Only on the leader.
 using DumpStoreCall = capnp::CallContext<rpc::Mds::DumpStoreParams, rpc::Mds::DumpStoreResults>;

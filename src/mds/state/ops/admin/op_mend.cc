@@ -85,7 +85,7 @@ class Mender {
       case 'E':
         return eraseUnless(txn_.get(inodeKey(inodeIn(op_.key))).has_value());
       case 'N': {
-        const auto reserved = decodeReservation(value);
+        const auto reserved = decodeReservedRange(inodeIn(op_.key), value);
         return eraseUnless(holdsDirectory(txn_, reserved.session, reserved.directory));
       }
       case 'P':

@@ -35,6 +35,12 @@ Status markExisting(const ReportOp& op, Layout& layout) {
 Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
   // Without its mark the session was evicted, or the file is gone: its word counts no more.
   if (!related(txn, Relation::kWriter, command.session, op.inode)) return Errno(ESTALE);
+  return applyReport(op, command, txn,
+                     [&] { unrelate(txn, Relation::kWriter, command.session, op.inode); });
+}
+
+Result<Outcome> applyReport(const ReportOp& op, const Command& command, Txn& txn,
+                            const std::function<void()>& removeMark) {
   auto record = loadInode(txn, op.inode);
   if (!record) return record.error();
   if (op.sizeBytes > kFileBytesMax || op.usedBytes > kFileBytesMax) return Errno(EFBIG);
@@ -44,7 +50,7 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
     return Errno(ENODATA);
   if (isSealEnforced(txn, record->attributes) || isReleased(*record)) {
     if (!op.stillWriting) {
-      unrelate(txn, Relation::kWriter, command.session, op.inode);
+      removeMark();
       logForBackups(txn, command, {.type = ChangeType::kClose, .target = op.inode});
     }
     return Outcome{.inode = op.inode};
@@ -78,7 +84,7 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
   if (command.session != kMdsItself && (op.sizeBytes != 0 || op.mtime != Time{}))
     noteWrite(txn, op.inode);
   if (!op.stillWriting) {
-    unrelate(txn, Relation::kWriter, command.session, op.inode);
+    removeMark();
     logChange(txn, command, {.type = ChangeType::kClose, .target = op.inode});
   }
   if (overtaken) relate(txn, Relation::kWriter, kMdsItself, op.inode);

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 #include <utility>
 
 #include "mds/state/accounting/changelog.h"
@@ -45,9 +46,9 @@ Status createReserved(const CreateOp& op, const Command& command, Txn& txn) {
     return Errno(EINVAL);
   auto parent = loadLinkedDirectory(txn, op.parent, op.name);
   if (!parent) return parent.error();
-  if (findEntry(txn, *parent, op.name)) return Errno(EEXIST);
+  auto key = newEntryKey(txn, *parent, op.name);
+  if (key.errnoOrZero() == EEXIST) return key.error();
   if (S_ISDIR(op.mode) && parent->attributes.links >= kLinksMax) return Errno(EMLINK);
-  auto key = freeEntryKey(txn, *parent, op.name);
   if (!key) return key.error();
   // Quotas do not limit root.
   const Command asRoot{.identity = {.uid = 0, .gid = command.identity.gid}, .now = command.now};
@@ -81,6 +82,7 @@ class BatchRun {
       // From a batch, ESTALE says that the session is over.
       if (outcome_.error == 0) outcome_.error = error == ESTALE ? EIO : error;
     }
+    storeDeferred();
     return outcome_;
   }
 
@@ -89,6 +91,7 @@ class BatchRun {
     if (change.needsWriteBehind() && featureLevels(txn_).level < change.featureLevel())
       return Errno(EOPNOTSUPP);
     if (dependsOnFailure(change)) return Errno(ECANCELED);
+    if (!ignoresDeferred(change)) storeDeferred();
     switch (change.kind) {
       case Kind::kCreate:
       case Kind::kMkdir:
@@ -109,7 +112,7 @@ class BatchRun {
       case Kind::kReport:
         return report(change);
       case Kind::kRelease:
-        return statusOf(runAny(commandFor(change, ReleaseOp{change.inode}), txn_));
+        return release(change);
       case Kind::kReturnHold:
         endHold(txn_, command_.session, change.directory);
         return Done{};
@@ -119,6 +122,18 @@ class BatchRun {
 
   bool dependsOnFailure(const BatchedChange& change) const {
     return change.publishes() ? outcome_.error != 0 : change.unlinksFile() && hasFailedToPublish_;
+  }
+
+  // These changes know of `numbers_` and `unstoredMarks_`, or read no such records.
+  static bool ignoresDeferred(const BatchedChange& change) {
+    return change.makesInode() || change.kind == Kind::kReport || change.kind == Kind::kRelease ||
+           change.kind == Kind::kSetAttr;
+  }
+
+  void storeDeferred() {
+    numbers_.store();
+    for (const InodeId file : std::exchange(unstoredMarks_, {}))
+      relate(txn_, Relation::kWriter, command_.session, file);
   }
 
   static Status statusOf(const Result<Outcome>& result) {
@@ -140,24 +155,25 @@ class BatchRun {
   }
 
   Status create(const BatchedChange& change) {
-    auto reserved = findReservation(txn_, change.inode);
+    auto reserved = numbers_.find(change.inode);
     if (!reserved || reserved->session != command_.session ||
         !mayUseNumber(txn_, *reserved, change))
       return Errno(ENOLCK);
-    txn_.erase(reservationKey(change.inode));
+    numbers_.use(change.inode);
     const bool isFile = change.kind == Kind::kCreate;
     const auto command =
         commandFor(change, CreateOp{.parent = change.directory,
                                     .name = change.name,
                                     .mode = change.mode(),
                                     .target = change.target,
-                                    .writing = change.writing,
+                                    .writing = change.writing && !folds_,
                                     .newInode = change.inode,
                                     .layout = isFile ? std::move(reserved->layout) : Layout{}});
     const auto& op = std::get<CreateOp>(command.op);
     auto created = createReserved(op, command, txn_);
     if (!created && isFile && !findInode(txn_, change.inode))
       putGarbage(txn_, change.inode, op.layout);
+    if (created && isFile && change.writing && folds_) unstoredMarks_.insert(change.inode);
     if (!created || change.kind != Kind::kMkdir) return created;
     return putHold(txn_, command_.session, change.inode, kNoInode, {});
   }
@@ -276,37 +292,69 @@ class BatchRun {
 
   // ESTALE is normal: the file was unlinked, or an earlier report was the last.
   Status report(const BatchedChange& change) {
-    const auto result = run(change.report, command_, txn_);
+    const InodeId file = change.report.inode;
+    const auto result =
+        unstoredMarks_.contains(file)
+            ? applyReport(change.report, command_, txn_, [&] { unstoredMarks_.erase(file); })
+            : run(change.report, command_, txn_);
     if (result && result->value == kSizeToBeAsked) outcome_.value |= kSizeToBeAsked;
     return result.errnoOrZero() == ESTALE ? Status(Done{}) : statusOf(result);
+  }
+
+  // After a last report, it usually finds nothing to release.
+  Status release(const BatchedChange& change) {
+    const auto command = commandFor(change, ReleaseOp{change.inode});
+    if (unstoredMarks_.erase(change.inode) != 0) {
+      logChange(txn_, command, {.type = ChangeType::kClose, .target = change.inode});
+      return Done{};
+    }
+    const auto has = [&](Relation kind) {
+      return related(txn_, kind, command.session, change.inode);
+    };
+    if (folds_ && !has(Relation::kWriter) && !has(Relation::kOrphan)) return Done{};
+    return statusOf(runAny(command, txn_));
   }
 
   const BatchOp& op_;
   const Command& command_;
   Txn& txn_;
+  // The result is the same without it, but the scrub also compares the replicas' writes.
+  const bool folds_ = featureLevels(txn_).level >= kLevelSmallFiles;
+  NumberUser numbers_{txn_};
+  // Of new files. A file that is also closed in this batch never gets its write mark.
+  std::set<InodeId> unstoredMarks_;
   Outcome outcome_;
   bool hasFailedToPublish_ = false;
 };
 
+bool isValidSeries(const LayoutSeries& series) {
+  if (series.size() == 0 || series.first.components.empty()) return false;
+  for (size_t i = 0; i < series.size(); ++i)
+    if (!striping::checkLayout(series.at(i)).empty()) return false;
+  return true;
+}
+
 }  // namespace
 
 Result<Outcome> run(const HoldDirectoryOp& op, const Command& command, Txn& txn) {
-  if (featureLevels(txn).level < kLevelAsyncDirops) return Errno(EOPNOTSUPP);
-  if (command.session == kMdsItself || op.layouts.size() > kNumbersPerGrantMax)
+  if (featureLevels(txn).level < op.featureLevel()) return Errno(EOPNOTSUPP);
+  if (command.session == kMdsItself || (!op.moreChains.empty() && op.layouts.size() != 1))
     return Errno(EINVAL);
+  std::vector<LayoutSeries> layouts;
+  size_t count = 0;
+  for (const auto& layout : op.layouts)
+    count += layouts.emplace_back(LayoutSeries{layout, op.moreChains}).size();
+  if (count > kNumbersPerGrantMax) return Errno(EINVAL);
   const auto directory = loadLinkedDirectory(txn, op.directory);
   if (!directory) return directory.error();
   if (!directory->stripes.empty()) return Errno(EXDEV);
-  if (!op.layouts.empty()) {
-    const auto isInvalid = [](const Layout& layout) {
-      return layout.components.empty() || !striping::checkLayout(layout).empty();
-    };
-    const InodeId next = nextInode(txn), end{op.first.value + op.layouts.size()};
+  if (!layouts.empty()) {
+    const InodeId next = nextInode(txn), end{op.first.value + count};
     if (op.first < next || !onSameMdt(op.first, next) || !onSameMdt(end, next) ||
-        std::ranges::any_of(op.layouts, isInvalid))
+        !std::ranges::all_of(layouts, isValidSeries))
       return Errno(EINVAL);
   }
-  if (auto good = putHold(txn, command.session, op.directory, op.first, op.layouts); !good)
+  if (auto good = putHold(txn, command.session, op.directory, op.first, layouts); !good)
     return good.error();
   return Outcome{.inode = op.directory};
 }
