@@ -492,7 +492,7 @@ void Client::tick() {
   lostChanges_.tick();
   activity_->losses().tick();
   inodes_.dropIdle();
-  files_.writeBack().trim();
+  files_.writeBack().buffers().trim();
   if (records_ != nullptr) records_->trim();
   reporter_.stepWithin(kReportEvery);
 }

@@ -175,7 +175,7 @@ void KernelMount::serve(std::vector<RequestRecord> repeated) {
                          std::clamp(cpus / 2, kThreadsOfSmallNodes, kThreadsMax));
   }
   loop_ = std::make_unique<ReceiveLoop>(
-      session_, mount_.buffers(), mount_.journal(), threads, options_.spinMicroseconds,
+      session_, mount_.buffers(), mount_.client().files().writeBack().buffers(), mount_.journal(), threads, options_.spinMicroseconds,
       std::move(repeated), [this] { mount_.interrupts().interrupted(); }, ended_);
 }
 

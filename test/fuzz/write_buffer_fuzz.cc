@@ -35,6 +35,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const WriteBufferHead& head = *buffer->head;
   require(head.inode.value == 7 && head.beginBytes < head.endBytes);
   require(head.windowBytes + head.endBytes > head.windowBytes);
-  require(buffer->data[head.endBytes - 1] == std::byte{0});
+  require(buffer->data[head.rotationBytes + head.endBytes - 1] == std::byte{0});
   return 0;
 }

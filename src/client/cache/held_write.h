@@ -44,6 +44,7 @@ struct HeldWrite {
 
   ObjectExtent extent;  // without a file offset
   WriteBuffers::Buffer buffer;
+  uint64_t rotationBytes = 0;  // see WriteBufferHead
   std::shared_ptr<WriteSession> session;
   Misplaced lost;  // with the session
   uint64_t number = 0;
@@ -55,6 +56,11 @@ struct HeldWrite {
   Recorded<ChangeRecord> record = {};                 // ends before the buffer is used again
 };
 using HeldWrites = std::list<HeldWrite>;  // of one file, oldest first
+
+// From that offset of the object to the end of its window, the memory is contiguous.
+inline std::byte* heldMemoryAt(const HeldWrite& write, uint64_t objectOffsetBytes) {
+  return write.buffer->data + ((write.rotationBytes + objectOffsetBytes) % kHeldWindowBytes);
+}
 
 inline void stopGathering(HeldWrite& write) {
   if (write.state == HeldWrite::State::kGathering) write.state = HeldWrite::State::kReady;

@@ -31,7 +31,7 @@ void copyIntoHeld(const HeldWrite& write, const ObjectExtent& segment,
     if (!overlapInObject(piece.extent, segment)) continue;
     const uint64_t begin = std::max(piece.extent.objectOffsetBytes, segment.objectOffsetBytes);
     const uint64_t end = std::min(objectEndOf(piece.extent), objectEndOf(segment));
-    std::memcpy(write.buffer->data + (begin % kHeldWindowBytes),
+    std::memcpy(heldMemoryAt(write, begin),
                 piece.data.data() + (begin - piece.extent.objectOffsetBytes), end - begin);
   }
 }
@@ -56,6 +56,8 @@ void recordHeld(HeldWrite& write, RecordFile* records) {
   head->stripe = extent.object.stripe;
   head->chain = extent.chain;
   head->windowBytes = heldWindowOf(extent);
+  if (write.rotationBytes != 0) records->raiseVersion(WriteBufferHead::kVersionOfRotation);
+  head->rotationBytes = write.rotationBytes;
   write.record = {records, {head->inode, ChangeRecord::Stage::kBuffered, write.buffer->chunk}};
 }
 
@@ -65,6 +67,7 @@ WriteBack::WriteBack(MdsClient& mds, DataClient& data, Alarms& alarms, RecordFil
     : mds_(mds),
       data_(data),
       alarms_(alarms),
+      records_(records),
       buffers_(std::make_shared<WriteBuffers>(records)),
       nextNumber_(RecordFile::firstNumber(records)) {}
 
@@ -125,13 +128,37 @@ std::vector<WriteBack::Segment> WriteBack::plan(HeldWrites& held,
   return segments;
 }
 
+// The largest segment that needs a buffer takes the one in which its data has arrived. The other
+// segments are copied out of it, which frees the rest of its window.
+void WriteBack::adopt(std::vector<Segment>& segments, std::span<const WritePiece> pieces,
+                      const WriteBuffers::Buffer& received) {
+  const auto newBytes = [](const Segment& each) {
+    return each.target == nullptr ? each.extent.lengthBytes : 0;
+  };
+  Segment& largest = *std::ranges::max_element(segments, {}, newBytes);
+  const ObjectExtent& extent = largest.extent;
+  const auto piece = std::ranges::find_if(pieces, [&](const WritePiece& each) {
+    return overlapInObject(each.extent, extent) &&
+           each.extent.objectOffsetBytes <= extent.objectOffsetBytes &&
+           objectEndOf(each.extent) >= objectEndOf(extent);
+  });
+  if (newBytes(largest) < kAdoptedBytesLeast || piece == pieces.end()) return;
+  // Below that level, an older release must be able to take the mount over.
+  if (records_ != nullptr && data_.featureLevel() >= kLevelSmallFiles) buffers_->noteLargeWrite();
+  if (!received) return;
+  const auto position = static_cast<uint64_t>(piece->data.data() - received->data);
+  largest.buffer = received;
+  largest.rotationBytes = (position - piece->extent.objectOffsetBytes) % kHeldWindowBytes;
+  largest.isInPlace = true;
+}
+
 bool WriteBack::admit(size_t heldOfFile, std::vector<Segment>& segments, Mode mode,
                       WriteSession& session) {
   const auto added = static_cast<size_t>(std::ranges::count(segments, nullptr, &Segment::target));
   if (heldOfFile + added > kHeldOfFileMax) return false;
   if (mode == Mode::kGather && added != 0 && files_.buffers() + added > kGatheredMax) return false;
   for (Segment& segment : segments) {
-    if (segment.target != nullptr) continue;
+    if (segment.target != nullptr || segment.isInPlace) continue;
     segment.buffer = buffers_->take();
     if (!segment.buffer) return false;
   }
@@ -147,11 +174,13 @@ bool WriteBack::admit(size_t heldOfFile, std::vector<Segment>& segments, Mode mo
 
 WriteBack::Outcome WriteBack::hold(const InodePtr& inode, HeldWrites& held, const Layout& layout,
                                    std::span<const WritePiece> pieces, Mode mode,
-                                   const std::shared_ptr<WriteSession>& session) {
+                                   const std::shared_ptr<WriteSession>& session,
+                                   const WriteBuffers::Buffer& received) {
   const bool isBehind = mode == Mode::kBehind;
   if (isBehind && !session->hasConsent) return Outcome::kRefused;
   const bool wasIdle = held.empty();
   auto segments = plan(held, pieces, mode, *session);
+  adopt(segments, pieces, received);
   if (!admit(held.size(), segments, mode, *session))
     return wasIdle ? Outcome::kRefused : Outcome::kWait;
   // Whole blocks cost the OSTs least. So a rest waits for more if another request leaves anyway.
@@ -165,11 +194,12 @@ WriteBack::Outcome WriteBack::hold(const InodePtr& inode, HeldWrites& held, cons
                            : files_.add(inode, held,
                                         {.extent = segment.extent,
                                          .buffer = std::move(segment.buffer),
+                                         .rotationBytes = segment.rotationBytes,
                                          .session = session,
                                          .number = nextNumber_++,
                                          .isGranted = isBehind});
     write.createsObject = !striping::exists(layout, segment.extent.object);
-    copyIntoHeld(write, segment.extent, pieces);
+    if (!segment.isInPlace) copyIntoHeld(write, segment.extent, pieces);
     extendHeldRange(write.extent, segment.extent);
     recordHeld(write, inode->records);
     if (isBehind) write.chargedBytes += spaceChargeOf(segment.extent);
@@ -205,8 +235,7 @@ void WriteBack::flushFor(const InodePtr& inode, const Waiter& waiter) {
 
 void WriteBack::send(const InodePtr& inode, Held write) {
   const ObjectExtent& extent = write->extent;
-  const std::span data(write->buffer->data + (extent.objectOffsetBytes % kHeldWindowBytes),
-                       extent.lengthBytes);
+  const std::span data(heldMemoryAt(*write, extent.objectOffsetBytes), extent.lengthBytes);
   std::vector<WritePiece> pieces{{.extent = extent, .data = data, .isGranted = write->isGranted}};
   auto renewal =
       write->isGranted ? write->session->beginRenewal(pieces, write->chargedBytes) : nullptr;
@@ -238,6 +267,7 @@ bool WriteBack::inherit(const InodePtr& inode, Recorded<ChangeRecord>& record) {
   HeldWrite write{.extent = {object, head.chain, head.windowBytes + head.beginBytes,
                              head.endBytes - head.beginBytes},
                   .buffer = std::move(buffer),
+                  .rotationBytes = head.rotationBytes,
                   .session = session(inode->id.birthMdt()),
                   .number = head.number,
                   .state = HeldState::kInherited,

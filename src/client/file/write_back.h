@@ -24,7 +24,8 @@ class WriteBack {
     kBehind,  // writes of any size leave at once or soon, and need a space grant
   };
   static constexpr size_t kWriteBytesMax = 256 * kKiB;  // with kGather
-  static constexpr size_t kHeldBytesMax = WriteBuffers::kBytes;
+  // A buffer that has received less is not worth taking over.
+  static constexpr size_t kAdoptedBytesLeast = 64 * kKiB;
   // These count buffers, sent or not. When the mount has kHeldPlentyMax, a chain gets only
   // kHeldOfChainLeast, so that chains that are down leave some to the others.
   static constexpr size_t kHeldOfFileMax = 16, kGatheredMax = 64;
@@ -44,10 +45,11 @@ class WriteBack {
   void noteSession(SessionId id) { session(id.mdt())->id = id.value; }
 
   using Outcome = HoldOutcome;
-  // Copies all pieces of one write, or none. It is the `store` of BufferView::hold().
+  // Buffers all pieces of one write, or none. It is the `store` of BufferView::hold(). `received`
+  // is null, or has the data of all pieces. After kHeld, its contents are no longer the caller's.
   Outcome hold(const InodePtr& inode, HeldWrites& held, const Layout& layout,
                std::span<const WritePiece> pieces, Mode mode,
-               const std::shared_ptr<WriteSession>& session);
+               const std::shared_ptr<WriteSession>& session, const WriteBuffers::Buffer& received);
   void sendReady(const InodePtr& inode);
   // Keeps `waiter` until the oldest buffer of the file is free.
   void afterOldest(const InodePtr& inode, const Waiter& waiter);
@@ -67,7 +69,7 @@ class WriteBack {
   bool isStuck(Inode& inode) const;
   bool isEmpty() const { return files_.buffers() == 0; }
   std::vector<InodePtr> bufferedFiles() { return files_.all(); }
-  void trim() { buffers_->trim(); }
+  WriteBuffers& buffers() { return *buffers_; }
 
   // For a process that takes over, before it starts. Takes a record of stage kBuffered if its data
   // has survived. The writes stay until resume().
@@ -82,10 +84,14 @@ class WriteBack {
     ObjectExtent extent;
     HeldWrite* target = nullptr;  // null: it needs `buffer`
     WriteBuffers::Buffer buffer = {};
+    uint64_t rotationBytes = 0;
+    bool isInPlace = false;  // `buffer` has the data already
   };
 
   static std::vector<Segment> plan(HeldWrites& held, std::span<const WritePiece> pieces, Mode mode,
                                    const WriteSession& session);
+  void adopt(std::vector<Segment>& segments, std::span<const WritePiece> pieces,
+             const WriteBuffers::Buffer& received);
   bool admit(size_t heldOfFile, std::vector<Segment>& segments, Mode mode, WriteSession& session);
   void linger(const InodePtr& inode, uint64_t number);
   void flushFor(const InodePtr& inode, const Waiter& waiter);
@@ -95,6 +101,7 @@ class WriteBack {
   MdsClient& mds_;
   DataClient& data_;
   Alarms& alarms_;
+  RecordFile* const records_;
   const std::shared_ptr<WriteBuffers> buffers_;
   BufferedFiles files_;
   std::atomic<uint64_t> nextNumber_;

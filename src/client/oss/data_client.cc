@@ -30,8 +30,8 @@ class RoutedDataClient final : public DataClient {
   ~RoutedDataClient() override { router_.stop(); }
 
   void setMap(ClusterMap map) override {
-    if (map.featureLevel >= kLevelRelocation) hasRelocation_ = true;
-    if (map.featureLevel >= kLevelOwnedSnapshots) hasClones_ = true;
+    for (FeatureLevel known = level_; known < map.featureLevel;)
+      if (level_.compare_exchange_weak(known, map.featureLevel)) break;
     if (borrowed_) borrowed_->setMap(map);
     router_.setMap(map);
   }
@@ -39,6 +39,7 @@ class RoutedDataClient final : public DataClient {
     router_.setSession({session, epoch});
     if (borrowed_) borrowed_->giveBack(session.mdt());
   }
+  FeatureLevel featureLevel() const override { return level_; }
   void sessionEnds() override { router_.sessionEnds(); }
   bool isSettled() const override { return router_.isSettled(); }
   bool isRemoved(InodeId inode) const override { return router_.isRemoved(inode); }
@@ -79,7 +80,7 @@ class RoutedDataClient final : public DataClient {
     plan.operation().misplaced = std::move(misplaced);
     for (const WritePiece& piece : pieces)
       plan.add(piece.extent,
-               {.flags = (piece.keepReserve && hasRelocation_ ? kExtentKeepReserve : 0) |
+               {.flags = (piece.keepReserve && level_ >= kLevelRelocation ? kExtentKeepReserve : 0) |
                          (piece.isGranted ? kExtentSpaceGranted : 0) |
                          (piece.spaceGrantBytes != nullptr ? kExtentWantsSpace : 0),
                 .data = const_cast<std::byte*>(piece.data.data()),
@@ -103,14 +104,14 @@ class RoutedDataClient final : public DataClient {
     Plan plan(router_, BulkOp::kChecksums);
     plan.operation().checksumsDone = std::move(done);
     plan.operation().unwanted = std::move(unwanted);
-    if (!hasRelocation_) plan.fail(EOPNOTSUPP);
+    if (level_ < kLevelRelocation) plan.fail(EOPNOTSUPP);
     for (const SearchPiece& piece : pieces) plan.addBlocks(piece);
     plan.submit();
   }
 
   void clone(std::vector<ClonePiece> pieces, ChangeCompletion done, Unwanted unwanted,
              Misplaced misplaced) override {
-    int error = hasClones_ ? 0 : EOPNOTSUPP;
+    int error = level_ >= kLevelOwnedSnapshots ? 0 : EOPNOTSUPP;
     for (const ClonePiece& piece : pieces) {
       // A request belongs to the session with one MDT.
       if (piece.source.inode.birthMdt() != piece.target.inode.birthMdt()) error = EOPNOTSUPP;
@@ -274,8 +275,7 @@ class RoutedDataClient final : public DataClient {
 
   RequestRouter router_;
   Statistics* const statistics_;
-  std::atomic<bool> hasRelocation_{false};   // a map has had that feature level
-  std::atomic<bool> hasClones_{false};       // likewise
+  std::atomic<FeatureLevel> level_{0};
   std::optional<BorrowedObjects> borrowed_;  // none: switched off
 };
 

@@ -149,6 +149,8 @@ class DataClient {
   // the others stay as they are.
   virtual void setMap(ClusterMap map) = 0;
   virtual void setSession(SessionId session, uint32_t epoch) = 0;
+  // The highest that a map has had.
+  virtual FeatureLevel featureLevel() const { return 0; }
   // It is about to end, with nothing under way: that servers close their connections is no news
   // then.
   virtual void sessionEnds() {}

@@ -21,6 +21,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 
   bool isShared() const { return owner_ == Owner::kProgram; }
   std::byte* memory() { return buffer_.get(); }
+  const BufferPool::Buffer& buffer() const { return buffer_; }  // only after begin()
   // OSTs are to be asked now. False: nobody waits for it any more, and the memory is gone.
   bool begin() {
     auto waiting = State::kWaiting;

@@ -59,6 +59,7 @@ static_assert(sizeof(ChangeRecord) == 16);
 // The start of a write buffer. It counts only while a ChangeRecord names the buffer.
 struct WriteBufferHead {
   static constexpr uint32_t kTag = 1;
+  static constexpr uint32_t kVersionOfRotation = 5;
   uint32_t kind = 0, tag = kTag;  // see RecordFile::addExtent()
   uint32_t generation = 0;        // of the records, when the buffer was filled or last inherited
   uint32_t isGranted = 0;
@@ -67,10 +68,11 @@ struct WriteBufferHead {
   InodeId inode;
   uint32_t layoutGeneration = 0, component = 0, stripe = 0;
   ChainId chain;
-  uint64_t windowBytes = 0;               // the offset in the object of the buffer's first byte
-  uint32_t beginBytes = 0, endBytes = 0;  // the part of the buffer that has data
+  uint64_t windowBytes = 0;               // the offset in the object of the buffer's MiB
+  uint32_t beginBytes = 0, endBytes = 0;  // the part of that MiB that has data
+  uint64_t rotationBytes = 0;             // where the MiB starts in the buffer; it wraps around
 };
-static_assert(sizeof(WriteBufferHead) == 72);
+static_assert(sizeof(WriteBufferHead) == 80);
 
 // See Unsynced.
 struct UnsyncedRecord {

@@ -20,6 +20,7 @@ namespace {
 
 constexpr size_t kHeaderBytes = 4096;  // the space that libfuse needs before the data of a write
 static_assert(kHeaderBytes >= BufferPool::kShiftBytes);
+static_assert(kRequestBytesMax == WriteBuffers::kBytes);  // ReceiveLoop receives into both
 
 AccessTimes::Policy accessTimePolicyOf(const MountOptions& options) {
   auto has = [&](const char* option) {

@@ -23,6 +23,7 @@ thread_local uint64_t currentNumber = 0;
 thread_local Recorded<RequestRecord> spareRecord;
 
 constexpr int kLongRequestBytes = 256 * 1024;
+constexpr size_t kWriteHeaderBytes = sizeof(fuse_in_header) + sizeof(fuse_write_in);
 
 // What a request brings or asks for.
 size_t dataBytesOf(const fuse_buf& request) {
@@ -51,12 +52,13 @@ uint64_t ReceiveLoop::currentRequest() {
   return currentNumber;
 }
 
-ReceiveLoop::ReceiveLoop(fuse_session* session, BufferPool& buffers, RequestJournal& journal,
+ReceiveLoop::ReceiveLoop(fuse_session* session, BufferPool& buffers, WriteBuffers& writeBuffers, RequestJournal& journal,
                          uint32_t threads, uint32_t spinMicroseconds,
                          std::vector<RequestRecord> repeated, std::function<void()> interrupted,
                          std::function<void()> ended)
     : session_(session),
       buffers_(buffers),
+      writeBuffers_(writeBuffers),
       journal_(journal),
       interrupted_(std::move(interrupted)),
       ended_(std::move(ended)),
@@ -90,8 +92,9 @@ void ReceiveLoop::run(const std::vector<RequestRecord>& repeated) {
   size_t dataBytes = 0;  // of the last request
   bool wasLong = false;
   while (!fuse_session_exited(session_)) {
+    if (!current) current = writeBuffers_.takeForReceiving(kWriteHeaderBytes);
     if (!current) current = buffers_.take();
-    fuse_buf buffer{.mem = current.get(), .mem_size = buffers_.bufferBytes()};
+    fuse_buf buffer{.mem = current.get(), .mem_size = kWriteHeaderBytes + WriteBuffers::kBytes};
     int received = receiveSpinning(buffer, dataBytes);
     if (received == -EAGAIN) received = receiveWhenWoken(buffer, wasLong);
     if (received == -EINTR || received == -EAGAIN) continue;

@@ -6,7 +6,8 @@
 // libfuse's own loop receives every request into one buffer per thread, which the next request
 // overwrites. Here a write keeps the buffer it came in until the OSTs have the data, and its thread
 // goes on with another: no copy. How many may do so, places.h says: there is always one to receive
-// the next request into.
+// the next request into. While the mount has large buffered writes, the threads receive into
+// WriteBuffers, which WriteBack takes over.
 //
 // They wait in epoll, which wakes the one that came last, whose memory is in the caches; read(2)
 // would wake each in turn. While one of them spins, nobody is woken.
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "client/base/buffer_pool.h"
+#include "client/base/write_buffers.h"
 #include "fuse_client/restart/request_journal.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/base/spinner.h"
@@ -33,7 +35,7 @@ class ReceiveLoop {
   // `ended` runs once, on one of the threads, when the kernel has let the mount go.
   // `interrupted`: a caller was hit by a signal while it waits.
   // `repeated`: requests that an earlier process has received.
-  ReceiveLoop(fuse_session* session, BufferPool& buffers, RequestJournal& journal, uint32_t threads,
+  ReceiveLoop(fuse_session* session, BufferPool& buffers, WriteBuffers& writeBuffers, RequestJournal& journal, uint32_t threads,
               uint32_t spinMicroseconds, std::vector<RequestRecord> repeated,
               std::function<void()> interrupted, std::function<void()> ended);
   ~ReceiveLoop();  // ends the threads; not during a pause
@@ -66,6 +68,7 @@ class ReceiveLoop {
 
   fuse_session* session_;
   BufferPool& buffers_;
+  WriteBuffers& writeBuffers_;
   RequestJournal& journal_;
   Gate gate_;
   std::function<void()> interrupted_, ended_;

@@ -403,10 +403,11 @@ WriteBack::Outcome FileWrites::holdBack(const Write& write, const Attempt& attem
       (attempt.range.lengthBytes > WriteBack::kWriteBytesMax ||
        write.offset / kReserveProbeBytes != attempt.range.endBytes() / kReserveProbeBytes))
     return kRefused;
+  const auto received = write.transfer ? WriteBuffers::behind(write.transfer->buffer()) : nullptr;
   const auto held = BufferView(*inode).hold(
       attempt.planned(), /*mayCreateObjects=*/mode == WriteBack::Mode::kBehind, io_.coherence,
       [&](HeldWrites& writes, const Layout& layout) {
-        return io_.writeBack.hold(inode, writes, layout, attempt.pieces, mode, attempt.session);
+        return io_.writeBack.hold(inode, writes, layout, attempt.pieces, mode, attempt.session, received);
       });
   if (held.isFirstChange) io_.inodes.noteUnreported(inode);
   return held.outcome;

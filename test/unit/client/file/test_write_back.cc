@@ -114,7 +114,7 @@ TEST_CASE("a writer waits for OSTs that do not take what is held") {
   uint64_t end = 0;
   while (end < 64 * kMiB && f.hold(end, std::string(kBlockBytes, 'x'))) end += kBlockBytes;
   CHECK(end > 8 * kMiB);
-  CHECK(end <= WriteBack::kHeldOfFileMax * WriteBack::kHeldBytesMax);
+  CHECK(end <= WriteBack::kHeldOfFileMax * kHeldWindowBytes);
 }
 
 TEST_CASE("why an OST has refused what was held is told at close, once") {
