@@ -451,7 +451,7 @@ Task<Status> Member::sync(ObjectId object, ObjectStore::Urgency urgency, PeerRep
 Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
   switch (request.op) {
     case PeerOp::kSync:
-      co_return co_await sync(request.object, ObjectStore::Urgency::kNow, reply);
+      co_return co_await sync(request.object, ObjectStore::Urgency::kNowOfReplica, reply);
     case PeerOp::kDigest:
       co_return co_await digest(request.object, reply);
     case PeerOp::kChecksums:

@@ -550,7 +550,7 @@ kj::Promise<void> Control::renew(Link& link, Registration& own) {
   if (own.mdt != 0) co_return;
   warnIfUnprotected();
   osts_[own.number]->chainVersion = renewed.chainVersion;
-  osts_[own.number]->index->allowLog(response.getFeatureLevel() >= kLevelWriteBehind);
+  osts_[own.number]->index->setFeatureLevel(response.getFeatureLevel());
   osts_[own.number]->chains.allowCursors(response.getFeatureLevel() >= kLevelScale);
   learnMdts(own.number, response.getMdts());
 }

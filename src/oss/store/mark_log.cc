@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bitset>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -18,7 +19,7 @@ namespace trainfs::oss {
 
 namespace {
 
-constexpr uint8_t kMarkRecordVersion = 1;
+constexpr uint8_t kMarkRecordOfKeys = 1, kMarkRecordWithValues = 2;  // versions
 constexpr size_t kMarkBodyBytes = kMarkRecordBytes - sizeof(uint64_t);
 constexpr size_t kMarkLogBytes = kMarkRecords * kMarkRecordBytes;
 constexpr size_t kLoggedKeyBytesMax = 255;
@@ -27,10 +28,16 @@ constexpr size_t kLoggedKeyBytesMax = 255;
 
 std::optional<std::string> encodeMarkRecord(const MarkRecord& record) {
   Writer writer;
-  writer.put(kMarkRecordVersion).put(record.number).put(static_cast<uint16_t>(record.keys.size()));
+  writer.put(record.values.empty() ? kMarkRecordOfKeys : kMarkRecordWithValues);
+  writer.put(record.number).put(static_cast<uint16_t>(record.keys.size()));
   for (const auto& key : record.keys) {
     if (key.empty() || key.size() > kLoggedKeyBytesMax) return std::nullopt;
     writer.putString(key);
+  }
+  if (!record.values.empty()) writer.put(static_cast<uint16_t>(record.values.size()));
+  for (const auto& [key, value] : record.values) {
+    if (key.empty() || key.size() > kLoggedKeyBytesMax || value.empty()) return std::nullopt;
+    writer.putString(key).putString(value);
   }
   std::string body = writer.take();
   if (body.size() > kMarkBodyBytes) return std::nullopt;
@@ -41,10 +48,16 @@ std::optional<std::string> encodeMarkRecord(const MarkRecord& record) {
 std::optional<MarkRecord> decodeMarkRecord(std::string_view bytes) {
   if (bytes.size() != kMarkRecordBytes) return std::nullopt;
   Reader reader(bytes);
-  if (reader.get<uint8_t>() != kMarkRecordVersion) return std::nullopt;
+  const auto version = reader.get<uint8_t>();
+  if (version != kMarkRecordOfKeys && version != kMarkRecordWithValues) return std::nullopt;
   MarkRecord record{.number = reader.get<uint64_t>(), .keys = {}};
   for (auto left = reader.get<uint16_t>(); left > 0 && reader.ok(); --left)
     record.keys.emplace_back(reader.getString(kLoggedKeyBytesMax));
+  const uint16_t values = version == kMarkRecordWithValues ? reader.get<uint16_t>() : 0;
+  for (uint16_t i = 0; i < values && reader.ok(); ++i) {
+    const std::string key(reader.getString(kLoggedKeyBytesMax));
+    record.values[key] = reader.getString(kMarkBodyBytes);
+  }
   // This verifies the padding and the checksum too.
   if (!reader.ok() || encodeMarkRecord(record) != bytes) return std::nullopt;
   return record;
@@ -58,19 +71,24 @@ MarkLog::MarkLog(std::string path, uint64_t applied)
 std::string MarkLog::load() {
   if (applied_ == 0 && access(path_.c_str(), F_OK) != 0 && errno == ENOENT) return "";
   std::string content;
+  hasLostRecords_ = true;
   if (auto wrong = readSmallFile(path_, kMarkLogBytes, content); !wrong.empty()) return wrong;
-  bool intact = content.size() == kMarkLogBytes;
+  std::bitset<kMarkRecords> corrupt;
   uint64_t found = 0;
   for (size_t at = 0; at < content.size(); at += kMarkRecordBytes) {
     const auto slot = std::string_view(content).substr(at, kMarkRecordBytes);
     auto record = decodeMarkRecord(slot);
-    if (!record && slot.find_first_not_of('\0') != std::string_view::npos) intact = false;
+    if (!record && slot.find_first_not_of('\0') != std::string_view::npos)
+      corrupt.set(at / kMarkRecordBytes);
     if (!record || record->number <= applied_) continue;
     last_ = std::max(last_, record->number);
-    add(std::move(record->keys));
+    add(*std::move(record));
     ++found;
   }
-  return intact && found == last_ - applied_ ? "" : path_ + ": some records are torn or corrupt";
+  // A crash can tear only the slot after the last record.
+  hasLostRecords_ = content.size() != kMarkLogBytes || found != last_ - applied_ ||
+                    (corrupt[(last_ + 1) % kMarkRecords] && corrupt[(last_ + 2) % kMarkRecords]);
+  return !hasLostRecords_ && corrupt.none() ? "" : path_ + ": some records are torn or corrupt";
 }
 
 // The file is written in full first, so that a record changes no metadata. O_DIRECT keeps the
@@ -85,9 +103,9 @@ bool MarkLog::reset() {
   return true;
 }
 
-bool MarkLog::append(std::vector<std::string> keys) {
+bool MarkLog::append(MarkRecord record) {
   if (needsCommit()) return false;
-  MarkRecord record{.number = last_ + 1, .keys = std::move(keys)};
+  record.number = last_ + 1;
   const auto bytes = encodeMarkRecord(record);
   if (!bytes) return false;
   const bool isOpen = file_ || reset();
@@ -103,13 +121,14 @@ bool MarkLog::append(std::vector<std::string> keys) {
     failed_ = true;
     return false;
   }
-  add(std::move(record.keys));
+  add(std::move(record));
   return true;
 }
 
-void MarkLog::add(std::vector<std::string> keys) {
+void MarkLog::add(MarkRecord record) {
   const MutexLock lock(mutex_);
-  for (auto& key : keys) pending_.insert(std::move(key));
+  for (auto& key : record.keys) pending_.try_emplace(std::move(key));
+  pending_.merge(record.values);
   anyPending_ = true;
 }
 
@@ -124,10 +143,16 @@ void MarkLog::setApplied() {
   anyPending_ = false;
 }
 
-bool MarkLog::contains(const std::string& key) const {
-  if (!anyPending_) return false;
+std::optional<std::string> MarkLog::find(const std::string& key) const {
+  if (!anyPending_) return std::nullopt;
   const MutexLock lock(mutex_);
-  return pending_.contains(key);
+  const auto found = pending_.find(key);
+  return found == pending_.end() ? std::nullopt : std::optional(found->second);
+}
+
+LoggedValues MarkLog::allPending() const {
+  const MutexLock lock(mutex_);
+  return pending_;
 }
 
 std::vector<std::string> MarkLog::pending(const std::string& prefix, const std::string& from,
@@ -135,9 +160,9 @@ std::vector<std::string> MarkLog::pending(const std::string& prefix, const std::
   std::vector<std::string> found;
   if (!anyPending_) return found;
   const MutexLock lock(mutex_);
-  for (auto key = pending_.lower_bound(from);
-       key != pending_.end() && key->starts_with(prefix) && found.size() < most; ++key)
-    found.push_back(*key);
+  for (auto entry = pending_.lower_bound(from);
+       entry != pending_.end() && entry->first.starts_with(prefix) && found.size() < most; ++entry)
+    found.push_back(entry->first);
   return found;
 }
 

@@ -7,8 +7,8 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,9 +20,12 @@ namespace trainfs::oss {
 
 inline constexpr size_t kMarkRecordBytes = 4096, kMarkRecords = 256;
 
+using LoggedValues = std::map<std::string, std::string>;  // by key
+
 struct MarkRecord {
   uint64_t number = 0;
-  std::vector<std::string> keys;
+  std::vector<std::string> keys;  // without values
+  LoggedValues values = {};       // none is empty; these need version 2
 };
 // Returns kMarkRecordBytes bytes, or nothing if the keys do not fit.
 std::optional<std::string> encodeMarkRecord(const MarkRecord& record);
@@ -36,38 +39,41 @@ class MarkLog {
 
   // Why some of those records may be missing. Empty if the file was intact.
   const std::string& damage() const { return damage_; }
+  // The damage is more than a torn write explains, so acknowledged records are missing.
+  bool hasLostRecords() const { return hasLostRecords_; }
   // Replaces the file by an empty one. The index must have taken over all records.
   bool reset();
 
   // False: the keys need a commit, because they do not fit, the log is full or it has failed.
-  bool append(std::vector<std::string> keys);
+  bool append(MarkRecord record);
 
   // It takes no record, and a failed write may have left one that pending() does not show.
   bool needsCommit() const { return failed_ || last_ - applied_ >= kMarkRecords; }
 
-  // A commit that takes the keys over stores pending() and this number. Nothing: there are none.
+  // A commit that takes the keys over stores allPending() and this number. Nothing: there are none.
   std::optional<uint64_t> unapplied() const;
   // Call this when that commit is durable.
   void setApplied();
 
   // A key moves from here to the index, so readers must look here first.
-  bool contains(const std::string& key) const;
+  std::optional<std::string> find(const std::string& key) const;
   // Up to `most` keys that start with `prefix`, ascending from `from`.
-  std::vector<std::string> pending(const std::string& prefix = {}, const std::string& from = {},
-                                   size_t most = SIZE_MAX) const;
+  std::vector<std::string> pending(const std::string& prefix, const std::string& from,
+                                   size_t most) const;
+  LoggedValues allPending() const;
 
  private:
   std::string load();
-  void add(std::vector<std::string> keys);
+  void add(MarkRecord record);
 
   const std::string path_;
   std::string damage_;
   Descriptor file_;
-  bool failed_ = false;
+  bool failed_ = false, hasLostRecords_ = false;
   uint64_t applied_, last_;  // record numbers
   std::atomic<bool> anyPending_{false};
   mutable Mutex mutex_;
-  std::set<std::string> pending_ GUARDED_BY(mutex_);  // of at most kMarkRecords records
+  LoggedValues pending_ GUARDED_BY(mutex_);  // of at most kMarkRecords records
 };
 
 }  // namespace trainfs::oss

@@ -110,7 +110,6 @@ std::string ObjectIndex::tryOpen(uint64_t boot, bool olderCopy, uint64_t mapByte
 void ObjectIndex::beginRun(uint64_t boot, bool olderCopy) {
   IndexTransaction transaction(*database_);
   checkFormat(transaction);
-  hasLostRecords_ = transaction.get(kLostRecordsKey).has_value();
   StoredRun run = loadRun(transaction);
   foundUnclean_ = run.serving;
   // After an orderly stop nothing was in memory only.
@@ -118,17 +117,21 @@ void ObjectIndex::beginRun(uint64_t boot, bool olderCopy) {
   const auto applied = transaction.get(kLogKey);
   log_ = std::make_unique<MarkLog>(directory_ + "/marks",
                                    applied ? trainfs::Reader(*applied).get<uint64_t>() : 0);
-  // Only objects with unsynced changes can lose marks. A new verifier withdraws the promise of
-  // those changes, and has the chains resync this OST.
+  // The last record cannot have the marks of a synced object, so a new verifier withdraws all that
+  // depended on it, and has the chains resync this OST. Earlier records can have such marks.
   bool lostMarks = run.serving && !log_->damage().empty();
   if (lostMarks)
     spdlog::warn("{}; unsynced writes count as lost, and the replicas will be resynced",
                  log_->damage());
+  const bool isRebuilt = transaction.get(kLostRecordsKey).has_value();
+  hasLostRecords_ = isRebuilt || (run.serving && log_->hasLostRecords() && !olderCopy);
+  if (hasLostRecords_) transaction.put(kLostRecordsKey, "");
   bool kept = run.verifier != 0 && (!run.serving || inMemory) && !olderCopy && !lostMarks;
   verifier_ = kept ? run.verifier : randomNumber();
   transaction.put(kRunKey, encodeRun({boot, verifier_, true}));
   beginStarts(transaction);
-  applyLog(transaction);
+  // A rebuilt index may not know which records it has taken over, and their objects may be gone.
+  applyLog(transaction, /*withValues=*/!isRebuilt);
   lostUnsynced_ = !kept;
   transaction.commit();
   saveStarts();
@@ -292,9 +295,16 @@ void ObjectIndex::writeLoop() {
 }
 
 bool ObjectIndex::appendToLog(std::vector<Waiting>& batch) {
-  std::vector<std::string> keys;
-  for (auto& entry : batch) std::ranges::copy(entry.change.addKeys, std::back_inserter(keys));
-  if (!log_->append(std::move(keys))) return false;
+  MarkRecord record;
+  for (const auto& [change, done] : batch) {
+    std::ranges::copy(change.addKeys, std::back_inserter(record.keys));
+    if (change.kind != IndexChange::Kind::kClean) continue;
+    const auto first = change.chunks.find(0);
+    record.values[indexKey(change.object)] = encodeRecord(
+        {change.record, first == change.chunks.end() ? std::vector<uint64_t>() : first->second});
+  }
+  hasLoggedRecords_ |= !record.values.empty();
+  if (!log_->append(std::move(record))) return false;
   loggedSinceCommit_ = true;
   for (auto& entry : batch) logged_.insert(entry.change.object);
   for (auto& entry : batch) entry.done(0);
@@ -302,16 +312,18 @@ bool ObjectIndex::appendToLog(std::vector<Waiting>& batch) {
 }
 
 // Taking the log over rewrites pages for each chain, so most commits leave it alone. But a replay
-// must not bring back an erased key, and a damaged log must not lose the marks of synced data.
+// must not bring back an erased key. And the MDS recognizes an old copy of the index, but not one
+// of the log, so synced objects leave the log with the next commit.
 bool ObjectIndex::dependsOnLog(const IndexChange& change) const {
-  return change.isOfNoObject() || logged_.contains(change.object) ||
-         std::ranges::any_of(change.eraseKeys, [&](auto& key) { return log_->contains(key); });
+  return hasLoggedRecords_ || change.isOfNoObject() || logged_.contains(change.object) ||
+         std::ranges::any_of(change.eraseKeys, [&](auto& key) { return log_->find(key).has_value(); });
 }
 
-void ObjectIndex::applyLog(IndexTransaction& transaction) {
+void ObjectIndex::applyLog(IndexTransaction& transaction, bool withValues) {
   auto last = log_->unapplied();
   if (!last) return;
-  applyChange(transaction, {.kind = IndexChange::Kind::kKeys, .addKeys = log_->pending()});
+  for (const auto& [key, value] : log_->allPending())
+    if ((withValues || value.empty()) && !transaction.get(key)) transaction.put(key, value);
   transaction.put(kLogKey, Writer().put(*last).take());
 }
 
@@ -348,7 +360,7 @@ void ObjectIndex::commit(std::vector<Waiting>& batch, std::vector<Waiting>::iter
   bool takesLog = log_->needsCommit() || std::ranges::any_of(batch, [&](const Waiting& entry) {
                     return dependsOnLog(entry.change);
                   });
-  if (takesLog) applyLog(transaction);
+  if (takesLog) applyLog(transaction, /*withValues=*/true);
   for (culprit = batch.begin(); culprit != batch.end(); ++culprit)
     applyChange(transaction, culprit->change);
   transaction.commit();
@@ -357,12 +369,13 @@ void ObjectIndex::commit(std::vector<Waiting>& batch, std::vector<Waiting>::iter
   if (takesLog) {
     log_->setApplied();
     logged_.clear();
+    hasLoggedRecords_ = false;
   }
   if (disown) disown_ = false;
 }
 
 Result<std::string> ObjectIndex::Reader::get(const std::string& key) {
-  if (index_.log_->contains(key)) return std::string();
+  if (auto logged = index_.log_->find(key)) return *std::move(logged);
   std::optional<std::string> bytes;
   if (int error = index_.errnoOf([&] { bytes = index_.database_->snapshot().tree.get(key); }))
     return Errno(error);

@@ -55,8 +55,8 @@ class ObjectIndex {
   void change(IndexChange change, Done done);
   // Blocks until all are done, and returns the first error.
   Status changeAndWait(std::vector<IndexChange> changes);
-  // Any thread. Programs below kLevelWriteBehind would miss what is only in the log after a crash.
-  void allowLog(bool allowed) { queue_.allowLog(allowed); }
+  // Any thread. It decides what may be only in the log, which older programs miss after a crash.
+  void setFeatureLevel(FeatureLevel level) { queue_.setFeatureLevel(level); }
   // Transactions since the index was opened.
   uint64_t commits() const { return commits_; }
 
@@ -74,7 +74,7 @@ class ObjectIndex {
   bool isDamaged() const { return isDamaged_; }
   std::string damage();
   uint64_t mapBytes() const;
-  // A rebuild has lost records, and MDT0 did not know that when the index was opened.
+  // A rebuild or the log has lost records, and MDT0 did not know that when the index was opened.
   bool hasLostRecords() const { return hasLostRecords_; }
   // See IndexDatabase::scrub(). It also ends at a damaged page.
   std::optional<std::string> scrub(const std::string& from, size_t bytes);
@@ -147,7 +147,7 @@ class ObjectIndex {
   void beginStarts(IndexTransaction& transaction);
   void saveStarts();
   void storeNext(uint16_t mdt, const StoredStart& next, Done done);
-  void applyLog(IndexTransaction& transaction);
+  void applyLog(IndexTransaction& transaction, bool withValues);
   bool dependsOnLog(const IndexChange& change) const;
   bool appendToLog(std::vector<Waiting>& batch);
   void writeLoop();
@@ -168,6 +168,7 @@ class ObjectIndex {
   uint64_t singleCopiesChangedAt_ = 0;
   std::unique_ptr<MarkLog> log_;
   std::set<ObjectId> logged_;  // objects with keys that are only in the log; of the writer thread
+  bool hasLoggedRecords_ = false;  // likewise: the records of objects are among those keys
   CommitQueue queue_;
   std::mutex mutex_;  // guards damage_ and starts_
   std::string damage_;

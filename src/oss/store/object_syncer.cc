@@ -169,6 +169,13 @@ Task<Status> ObjectSyncer::flushEntry(ObjectState& object) {
   co_return status;
 }
 
+// The log only adds keys to the index.
+bool ObjectSyncer::fitsLog(const ObjectState& object, const IndexChange& clean) {
+  return object.sizeBytes <= kSmallObjectBytes && !object.recovered && clean.dropEnd == 0 &&
+         clean.chunks.size() == clean.chunks.count(0) &&
+         io_.reader().find(object.id).errnoOrZero() == ENOENT;
+}
+
 Task<Status> ObjectSyncer::makeClean(ObjectState& object, Urgency urgency) {
   if (!object.dirty || object.missing()) co_return Done{};
   if (object.failed || io_.index().givenUp()) {
@@ -200,6 +207,7 @@ Task<Status> ObjectSyncer::makeClean(ObjectState& object, Urgency urgency) {
     change.chunks.emplace(kUnprovenListChunk, std::move(list));
   for (auto& [number, chunk] : object.sums.chunks())
     if (chunk.changed) change.chunks.emplace(number, BlockSums::stored(chunk));
+  change.mayBeLogged = urgency == Urgency::kNowOfReplica && fitsLog(object, change);
   if (auto status = co_await io_.commit(std::move(change)); !status) co_return status;
   ++object.version;
   checksums_.dropUnproven(object.id);

@@ -31,6 +31,7 @@ class ObjectSyncer {
  public:
   enum class Urgency : uint8_t {
     kNow,
+    kNowOfReplica,  // the mark log may take its first record, because other copies can restore that
     kBackground,  // a small object may wait for others that are being flushed, to share a commit
   };
   // Objects up to this size cost less to flush than to commit, so more are cleaned together.
@@ -71,6 +72,7 @@ class ObjectSyncer {
 
   static BlockRange changedAtRest(const ObjectState& object, BlockRange changed);
   static BlockSet toMark(const ObjectState& object, BlockRange changed);
+  bool fitsLog(const ObjectState& object, const IndexChange& clean);
   Task<Status> flush(ObjectState& object);
   Task<Status> flushInGroup(ObjectState& object);
   Task<Status> flushEntry(ObjectState& object);

@@ -22,7 +22,7 @@ struct LoggingIndex {
   void reopen() {
     index.reset();
     index = std::make_unique<ObjectIndex>(disk / "index", memory / "note");
-    index->allowLog(true);
+    index->setFeatureLevel(kLevelSmallFiles);
   }
   void change(IndexChange change) const {
     std::promise<int> done;
@@ -97,7 +97,7 @@ TEST_CASE("keys are committed if the log cannot take them") {
   LoggingIndex f;
   Keys keys{"k1"};
   SECTION("below its feature level") {
-    f.index->allowLog(false);
+    f.index->setFeatureLevel(kLevelWriteBehind - 1);
   }
   SECTION("when it cannot be written") {
     std::filesystem::create_directory(f.disk / "index/marks.new");

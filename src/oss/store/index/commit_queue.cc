@@ -28,7 +28,8 @@ void CommitQueue::push(IndexChange change, Done done) {
   const auto due = std::chrono::steady_clock::now() + change.mayWait;
   {
     const MutexLock lock(mutex_);
-    if (change.mayBeLogged && logAllowed_) {
+    const bool hasValue = change.kind != IndexChange::Kind::kKeys;
+    if (change.mayBeLogged && level_ >= (hasValue ? kLevelSmallFiles : kLevelWriteBehind)) {
       forLog_.push_back({std::move(change), std::move(done)});
     } else {
       forCommit_.push_back({std::move(change), std::move(done)});

@@ -16,6 +16,7 @@
 
 #include "oss/store/object_record.h"
 #include "trainfs/base/mutex.h"
+#include "trainfs/protocol/feature_level.h"
 #include "trainfs/types.h"
 
 namespace trainfs::oss {
@@ -42,8 +43,10 @@ struct IndexChange {
   std::map<uint64_t, std::vector<uint64_t>> chunks;
   std::vector<std::string> addKeys, eraseKeys;
   std::map<std::string, std::string> putKeys;  // with values, which replace the stored ones
-  bool mayBeLogged = false;                    // it is a kKeys with only `addKeys`
-  std::chrono::milliseconds mayWait{0};        // for other changes that can share its commit
+  // It is a kKeys with only `addKeys`, or the kClean of a replica that has no record yet, with only
+  // the first chunk.
+  bool mayBeLogged = false;
+  std::chrono::milliseconds mayWait{0};  // for other changes that can share its commit
 
   bool isOfNoObject() const {
     return kind == Kind::kDisown || kind == Kind::kOrderlyStop || kind == Kind::kStart;
@@ -68,9 +71,9 @@ class CommitQueue {
   Batch take();
   // Makes everything due at once.
   void close();
-  void allowLog(bool allowed) {
+  void setFeatureLevel(FeatureLevel level) {
     const MutexLock lock(mutex_);
-    logAllowed_ = allowed;
+    level_ = level;
   }
 
  private:
@@ -86,7 +89,7 @@ class CommitQueue {
   std::vector<Entry> forLog_ GUARDED_BY(mutex_);
   // The latest time for the commit, if `forCommit_` is not empty.
   std::chrono::steady_clock::time_point commitAt_ GUARDED_BY(mutex_);
-  bool logAllowed_ GUARDED_BY(mutex_) = false;
+  FeatureLevel level_ GUARDED_BY(mutex_) = 0;
   bool closed_ GUARDED_BY(mutex_) = false;
 };
 
