@@ -71,8 +71,10 @@ void Clients::launch(Object& object, oss::PeerOp op, uint32_t first, uint32_t en
   change->first = first;
   change->end = end;
   setValues(*change);
-  world_.trace("change %u: %s object %u, cells %u to %u", change->number, nameOf(change->op),
-               change->object->number, change->first, change->end);
+  change->isDurable = cluster_.syncsCheaply && op == oss::PeerOp::kWrite && world_.chance(30);
+  world_.trace("change %u: %s object %u, cells %u to %u%s", change->number, nameOf(change->op),
+               change->object->number, change->first, change->end,
+               change->isDurable ? ", durably" : "");
   if (change->op <= oss::PeerOp::kPunch && world_.chance(abandonPercent))
     world_.after(world_.upTo(world_.oneOf<Duration>({500us, 3ms, 1s})),
                  [this, change] { fence(*change); });
@@ -130,6 +132,7 @@ Task<> Clients::serveChange(Server& server, ChangePtr change, uint32_t attempt, 
     data.assign(request.lengthBytes, std::byte{valueOfChange(change->number)});
     request.data = data;
     if (cluster_.streams && change->number % 4 != 0) request.flags = oss::kPeerBehind;
+    if (change->isDurable && world_.weakened != Rule::kDurableWrites) request.flags |= oss::kPeerSyncs;
     request.words = {sums.data(), sumPieces(request.offsetBytes, data, sums.data())};
   }
   const bool allowed = !change->done && !change->fenced, excused = mayFail(server, object);
@@ -160,8 +163,11 @@ void Clients::acknowledged(Change& change, History::Tick start, uint64_t verifie
   Object& object = *change.object;
   if (verifier != cluster_.mdt->row(object.chain).verifier) return;
   const bool removes = change.op == kCut || change.op == kDestroy;
-  object.history.acknowledge(start, change.values, removes);
+  using Effect = History::Effect;
+  const Effect ofWrite = change.isDurable ? Effect::kDurable : Effect::kVolatile;
+  object.history.acknowledge(start, change.values, removes ? Effect::kRemoves : ofWrite);
   if (removes || change.op == kSync) object.history.synced(start);
+  world_.count(Count::kDurableWrites, change.isDurable ? 1 : 0);
   world_.count(change.op == kWrite   ? Count::kWrites
                : change.op == kPunch ? Count::kPunches
                : change.op == kSync  ? Count::kSyncs

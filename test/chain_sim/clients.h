@@ -34,6 +34,7 @@ class Clients {
     uint32_t number = 0;
     Object* object = nullptr;
     oss::PeerOp op = oss::PeerOp::kSync;
+    bool isDurable = false;       // a write that takes a sync along
     uint32_t first = 0, end = 0;  // cells
     History::Values values;
     std::atomic<bool> fenced{false};

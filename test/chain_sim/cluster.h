@@ -63,6 +63,7 @@ struct Cluster {
   uint32_t workersMax = 1;
   bool storesCursors = false;  // as from feature level 12 on
   bool streams = false;        // clients write behind, and members bypass the page cache
+  bool syncsCheaply = false;   // durable writes and logged records, as from feature level 16 on
   uint64_t rebuildBytesPerSecond = 0, rebuildAfterSeconds = 0;
   oss::ChainLimits chainLimits;
   oss::ObjectStoreLimits storeLimits;

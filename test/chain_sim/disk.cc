@@ -137,6 +137,11 @@ Space Disk::space() const {
 void Disk::apply(const oss::IndexChange& change) {
   using Kind = oss::IndexChange::Kind;
   changed = true;
+  lastLogged_.reset();
+  if (change.kind == Kind::kClean && change.mayBeLogged) {
+    if (records.contains(change.object)) world_.fail("the mark log cannot replace a record");
+    lastLogged_ = change.object;
+  }
   if (change.kind == Kind::kKeys) {
     for (const auto& key : change.addKeys) {
       if (world_.weakened != Rule::kOwedMarks || !isOfKind(key, oss::Mark::kOwed))
@@ -212,6 +217,7 @@ void Disk::tear(File& file) {
 }
 
 const char* Disk::beginRun() {
+  lastLogged_.reset();
   const bool keptMemory = std::exchange(lastRunVerifier, verifier) == verifier;
   if (stoppedInOrder) return "stop";
   return keptMemory ? "kill" : "power cut";
@@ -227,6 +233,11 @@ void Disk::cutPower() {
   if (world_.weakened == Rule::kOpenMarks)
     std::erase_if(marks, [](const auto& mark) { return isOfKind(mark.first, oss::Mark::kOpen); });
   changed = true;
+}
+
+bool Disk::loseLoggedRecord() {
+  const auto object = std::exchange(lastLogged_, std::nullopt);
+  return object && records.erase(*object) != 0;
 }
 
 void Disk::loseRecords(bool keepsObjectMarks) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -88,6 +89,9 @@ class Disk {
   // Returns how the last run has ended: "stop", "kill" or "power cut".
   const char* beginRun();
   void cutPower();
+  // The last slot of the mark log is corrupt, which looks like a torn write. False: that slot has
+  // no object's record.
+  bool loseLoggedRecord();
   void wipe();
   // As the rebuild of a damaged index leaves it.
   void loseRecords(bool keepsObjectMarks);
@@ -117,6 +121,7 @@ class Disk {
 
   World& world_;
   std::map<ObjectId, Name> names_;
+  std::optional<ObjectId> lastLogged_;  // whose record is the last change of the index
 };
 
 }  // namespace trainfs::chain_sim

@@ -98,6 +98,11 @@ void Faults::cutPower(Node& node) {
   world_.count(Count::kPowerCuts);
   end(node, false);
   node.disk.cutPower();
+  if (cluster_.syncsCheaply && !node.disk.stoppedInOrder && world_.chance(50) &&
+      node.disk.loseLoggedRecord()) {
+    world_.trace("FAULT: OST %u loses the last record of its mark log", node.ost);
+    world_.count(Count::kLostLoggedRecords);
+  }
   cluster_.noteDoubt(node.disk);
   if (!world_.tracing) return;
   std::string files;

@@ -18,7 +18,7 @@ void History::begin(Tick attempt, uint32_t change, const Values& values) {
       entries_[i].push_back({.value = values.registers[i], .change = change, .start = attempt});
 }
 
-void History::acknowledge(Tick attempt, const Values& values, bool removes) {
+void History::acknowledge(Tick attempt, const Values& values, Effect effect) {
   const Tick now = tick();
   for (size_t i = 0; i < entries_.size(); ++i) {
     if (values.registers[i] == Values::kUntouched) continue;
@@ -26,7 +26,8 @@ void History::acknowledge(Tick attempt, const Values& values, bool removes) {
       if (entry.start == attempt) entry.end = std::min(entry.end, now);
       if (entry.end >= attempt) continue;
       entry.overwritten = std::min(entry.overwritten, now);
-      if (removes) entry.durablyOverwritten = entry.removed = true;
+      entry.durablyOverwritten |= effect != Effect::kVolatile;
+      entry.removed |= effect == Effect::kRemoves;
     }
   }
 }

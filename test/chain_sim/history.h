@@ -40,8 +40,12 @@ class History {
 
   // An attempt is named by the tick of its start. Changes are numbered from 1.
   void begin(Tick attempt, uint32_t change, const Values& values);
-  // `removes`: a truncation or destroy, which is durable.
-  void acknowledge(Tick attempt, const Values& values, bool removes);
+  enum class Effect : uint8_t {
+    kVolatile,
+    kDurable,
+    kRemoves,  // a truncation or destroy, which is durable too
+  };
+  void acknowledge(Tick attempt, const Values& values, Effect effect);
   // The server says that it did nothing. False: a client has seen the attempt's effect.
   bool cancel(Tick attempt);
   // No attempt of the change takes effect any more.

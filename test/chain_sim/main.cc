@@ -32,7 +32,7 @@ Runs seeded fault schedules on simulated chains of replicas.
   --keep-going   print one line for each failure, and continue
   --weaken RULE  break one rule of the protocol, which must cause a failure:
                  activation, verifier, lease, open-marks, owed-marks, owed-epochs,
-                 old-report or flush
+                 old-report, flush or durable-writes
 
 Exit status: 0, all invariants hold; 1, a schedule failed; 2, wrong usage.
 

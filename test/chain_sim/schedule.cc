@@ -79,6 +79,7 @@ void Schedule::configure() {
     cluster_.storeLimits.cachedBytes = 0;
     cluster_.storeLimits.directAlignmentBytes = 1;  // addresses must not affect a schedule
   }
+  cluster_.syncsCheaply = digit == 1 || digit == 2 || digit == 9;
   if (cluster_.storesCursors) {
     cluster_.chainLimits.cursorEvery = world_.oneOf<milliseconds>({0ms, 0ms, 0ms, 100ms});
     cluster_.chainLimits.resyncingPerChain = world_.oneOf<uint32_t>({1, 1, 1, 2, 16});

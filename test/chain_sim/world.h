@@ -26,14 +26,16 @@ enum class Rule : uint8_t {
   kOldReport,   // MDT0 promotes members on a report of an earlier epoch
   kFlush,       // fdatasync does nothing
   kOwedEpochs,  // the index stores `owed` marks without their epochs
+  kDurableWrites,  // the members do not sync a durable write
 };
 inline constexpr std::array kRuleNames = {"none",       "activation", "verifier",
                                           "lease",      "open-marks", "owed-marks",
-                                          "old-report", "flush",      "owed-epochs"};
+                                          "old-report", "flush",      "owed-epochs", "durable-writes"};
 
 // What a run has covered. It is vacuous if one of these stays zero.
 enum class Count : uint8_t {
   kWrites,
+  kDurableWrites,
   kPunches,
   kSyncs,
   kCuts,
@@ -67,9 +69,11 @@ enum class Count : uint8_t {
   kStops,
   kWipes,
   kCorruptRecords,
+  kLostLoggedRecords,
   kLateFrames,
 };
 inline constexpr std::array kCountNames = {"acknowledged writes",
+"durable writes",
                                            "acknowledged punches",
                                            "acknowledged syncs",
                                            "acknowledged truncations",
@@ -103,6 +107,7 @@ inline constexpr std::array kCountNames = {"acknowledged writes",
                                            "clean shutdowns",
                                            "wiped disks",
                                            "corrupt index records",
+"records lost with the mark log",
                                            "late frames"};
 static_assert(kCountNames.size() == static_cast<size_t>(Count::kLateFrames) + 1);
 using Counts = std::array<uint64_t, kCountNames.size()>;

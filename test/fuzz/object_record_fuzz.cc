@@ -41,6 +41,7 @@ std::vector<std::string> fuzz::seeds() {
           encodeStart({.accepted = 7, .current = 8}),
           encodeIdentity({.uuid = "0f8fad5b", .generations = {{0, 1}, {3, 2}}}),
           encodeMarkRecord({.number = 3, .keys = {"one", "two"}})->substr(0, 25),
+          encodeMarkRecord({.number = 4, .keys = {"one"}, .values = {{"k", "v"}}})->substr(0, 30),
           encodeKnownStarts({{0, {{1, 2}, 3}}, {4, {}}}),
           scrub,
           scrub.substr(0, scrub.size() - sizeof(uint64_t)),

@@ -108,6 +108,8 @@ inline constexpr uint32_t kExtentSpaceGranted = 64;
 // Feature level 12. Read request: the client understands this flag. Reply: many clients read the
 // object, so they should spread over its copies and over the ports.
 inline constexpr uint32_t kExtentHot = 128;
+// Write request, feature level 16: the OSS syncs the object before it replies.
+inline constexpr uint32_t kExtentDurable = 256;
 
 // In `lane` of a stat request: the OSS is to drop the objects from its page cache. It needs no
 // feature level, because an older OSS ignores that field.

@@ -35,6 +35,15 @@ bool BufferView::endGathering(uint64_t number) {
   return true;
 }
 
+void BufferView::makeLoneWriteDurable(uint64_t bytesMax) {
+  const MutexLock lock(inode_.mutex);
+  if (inode_.held.size() != 1 || inode_.unsynced.needsSync()) return;
+  HeldWrite& write = inode_.held.front();
+  if (write.state != HeldWrite::State::kGathering || write.extent.lengthBytes > bytesMax) return;
+  write.isDurable = true;
+  stopGathering(write);
+}
+
 std::vector<HeldWrites::iterator> BufferView::takeReady() {
   const MutexLock lock(inode_.mutex);
   std::vector<HeldWrites::iterator> ready;
@@ -76,7 +85,7 @@ std::vector<Waiter> BufferView::finish(HeldWrites::iterator write,
   const MutexLock lock(inode_.mutex);
   const ObjectExtent& extent = write->extent;
   if (verifiers) {
-    inode_.noteUnsynced({extent.object, extent.chain}, verifiers->front());
+    if (!write->isDurable) inode_.noteUnsynced({extent.object, extent.chain}, verifiers->front());
     if (write->createsObject) inode_.noteExisting(extent.object);
   } else {
     spdlog::error("file {:x}: write-back of {} bytes at offset {} of object {} failed: {}",

@@ -36,6 +36,9 @@ class BufferView : InodeView {
   }
   // False: the write with that number has ended.
   bool endGathering(uint64_t number);
+  // Makes the file's only write durable, if it is unsent, no larger than that, and the only change
+  // that a sync has to cover.
+  void makeLoneWriteDurable(uint64_t bytesMax);
   // Marks the writes that may leave now as sent. They stay valid until finish().
   std::vector<HeldWrites::iterator> takeReady();
   // Keeps `waiter` until the oldest write ends. False: there is none. The newest of several goes on

@@ -50,6 +50,7 @@ struct HeldWrite {
   uint64_t number = 0;
   State state = State::kGathering;
   bool isGranted = false;
+  bool isDurable = false;      // the OSTs sync it before they reply
   bool createsObject = false;  // the layout lists the object only after the reply
   uint64_t chargedBytes = 0;                          // to the space grant
   std::vector<Waiter> awaitedBy = {};  // each goes on with its last reference

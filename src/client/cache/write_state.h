@@ -44,6 +44,7 @@ class SyncState {
  public:
   // An OST has acknowledged a change. Another verifier than before means that it has lost data.
   void noteChange(const ObjectRef& object, uint64_t verifier, RecordFile* records, Losses& losses);
+  bool needsSync() const { return !objects_.empty() || isPastUnknown_; }
   // Returns the objects for a sync. `layout` may be null.
   UnsyncedObjects take(InodeId id, const Layout* layout);
   // For each object of a sync that has failed.

@@ -187,7 +187,9 @@ WriteBack::Outcome WriteBack::hold(const InodePtr& inode, HeldWrites& held, cons
   const auto fills = [](const Segment& each) {
     return objectEndOf(each.extent) % kHeldWindowBytes == 0;
   };
-  const bool leavesAtOnce = isBehind && wasIdle && std::ranges::none_of(segments, fills);
+  const bool awaitsSync = expectsSync_ && segments.size() == 1 &&
+                          segments.front().extent.lengthBytes <= kDurablePieceBytesMax;
+  const bool leavesAtOnce = isBehind && wasIdle && !awaitsSync && std::ranges::none_of(segments, fills);
   for (Segment& segment : segments) {
     HeldWrite& write = segment.target != nullptr
                            ? *segment.target
@@ -228,6 +230,12 @@ void WriteBack::afterOldest(const InodePtr& inode, const Waiter& waiter) {
   if (BufferView(*inode).awaitOldest(waiter)) sendReady(inode);
 }
 
+void WriteBack::prepareSync(Inode& inode) {
+  if (data_.featureLevel() < kLevelSmallFiles) return;
+  expectsSync_ = true;
+  BufferView(inode).makeLoneWriteDurable(kDurablePieceBytesMax);
+}
+
 void WriteBack::flushFor(const InodePtr& inode, const Waiter& waiter) {
   BufferView(*inode).awaitAll(waiter);
   sendReady(inode);
@@ -236,7 +244,8 @@ void WriteBack::flushFor(const InodePtr& inode, const Waiter& waiter) {
 void WriteBack::send(const InodePtr& inode, Held write) {
   const ObjectExtent& extent = write->extent;
   const std::span data(heldMemoryAt(*write, extent.objectOffsetBytes), extent.lengthBytes);
-  std::vector<WritePiece> pieces{{.extent = extent, .data = data, .isGranted = write->isGranted}};
+  std::vector<WritePiece> pieces{{.extent = extent, .data = data, .isGranted = write->isGranted, .isDurable = write->isDurable}};
+  if (expectsSync_ && !write->isDurable && data.size() <= kDurablePieceBytesMax) expectsSync_ = false;
   auto renewal =
       write->isGranted ? write->session->beginRenewal(pieces, write->chargedBytes) : nullptr;
   auto done = [this, inode, write, renewal](const Result<Verifiers>& verifiers) {

@@ -65,6 +65,8 @@ class WriteBack {
   auto flush(const InodePtr& inode) {
     return untilReleased([this, &inode](const Waiter& next) { flushFor(inode, next); }, isEmpty());
   }
+  // Before the flush of an fsync: lets a small write take the sync along.
+  void prepareSync(Inode& inode);
   // A flush would wait for an OST that is down.
   bool isStuck(Inode& inode) const;
   bool isEmpty() const { return files_.buffers() == 0; }
@@ -105,6 +107,8 @@ class WriteBack {
   const std::shared_ptr<WriteBuffers> buffers_;
   BufferedFiles files_;
   std::atomic<uint64_t> nextNumber_;
+  // The mount has had an fsync, and no small write without one since. Small writes then linger.
+  std::atomic<bool> expectsSync_{false};
 
   Mutex mutex_;
   std::map<uint16_t, std::shared_ptr<WriteSession>> sessions_ GUARDED_BY(mutex_);  // by MDT

@@ -348,6 +348,7 @@ Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& han
       .writer = {.killPrivileges = source.clearsPrivileges,
                  .ignoresQuotas = source.fromMapping || isExempt,
                  .mayBeHeldBack = (isBehind || gathers) && !writeThrough,
+                 .syncFollows = durable,
                  .holding = isBehind ? WriteBack::Mode::kBehind : WriteBack::Mode::kGather},
       .appends = appends,
       .durable = durable,

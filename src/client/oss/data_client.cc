@@ -82,6 +82,7 @@ class RoutedDataClient final : public DataClient {
       plan.add(piece.extent,
                {.flags = (piece.keepReserve && level_ >= kLevelRelocation ? kExtentKeepReserve : 0) |
                          (piece.isGranted ? kExtentSpaceGranted : 0) |
+                         (piece.isDurable ? kExtentDurable : 0) |
                          (piece.spaceGrantBytes != nullptr ? kExtentWantsSpace : 0),
                 .data = const_cast<std::byte*>(piece.data.data()),
                 .spaceGrantBytes = piece.spaceGrantBytes},

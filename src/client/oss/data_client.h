@@ -89,7 +89,10 @@ struct WritePiece {
   // These two need kLevelWriteBehind. See kExtentSpaceGranted and kExtentWantsSpace.
   bool isGranted = false;
   uint64_t* spaceGrantBytes = nullptr;  // is set before the completion, unless the write fails
+  bool isDurable = false;  // see kExtentDurable; needs kLevelSmallFiles
 };
+// A larger piece may take several frames, and each would be synced.
+inline constexpr uint64_t kDurablePieceBytesMax = 256 * kKiB;
 // Where an object is to be searched.
 struct SearchPiece {
   ObjectExtent extent;

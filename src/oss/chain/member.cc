@@ -339,9 +339,7 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
   reply.flags = kPeerExists;
   switch (request.op) {
     case PeerOp::kWrite:
-      writtenSinceRoom_ += request.data.size();
-      co_return co_await store.write(object, request.offsetBytes, request.data,
-                                     request.words.data(), admission, writingOf(request));
+      co_return co_await write(request, admission);
     case PeerOp::kPunch: {
       const auto existed =
           co_await store.punch(object, {request.offsetBytes, request.lengthBytes}, untilFinished());
@@ -358,6 +356,15 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
     default:
       co_return co_await putCorrupt(request, admission);
   }
+}
+
+Task<Status> Member::write(const PeerRequest& request, Admission admission) {
+  writtenSinceRoom_ += request.data.size();
+  const Status written =
+      co_await store.write(request.object, request.offsetBytes, request.data, request.words.data(),
+                           admission, writingOf(request));
+  if (!written || (request.flags & kPeerSyncs) == 0) co_return written;
+  co_return statusOf(co_await store.sync(request.object, ObjectStore::Urgency::kNowOfReplica));
 }
 
 // ENOSPC makes the member resign. MDT0 then admits it again with back-off, or chooses another OST.

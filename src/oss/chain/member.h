@@ -141,6 +141,7 @@ class Member : public MemberContext {
   Task<bool> recoverAlone(ChainEpoch& epoch, ObjectId object);
   bool maySkip(const ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
+  Task<Status> write(const PeerRequest& request, Admission admission);
   Task<Status> writeForRebuild(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);

@@ -104,6 +104,7 @@ class ExtentRun {
 
  private:
   FileRange range() const { return {extent_.offsetBytes, extent_.lengthBytes}; }
+  bool isDurable() const { return (extent_.flags & kExtentDurable) != 0; }
 
   void missing() {
     outcome_.extent.flags = kExtentMissing;
@@ -129,6 +130,7 @@ class ExtentRun {
   Task<> write() {
     auto status = co_await store_.write(object_, extent_.offsetBytes, memory_, sums_, admission_);
     outcome_.error = status.errnoOrZero();
+    if (status && isDurable()) outcome_.error = (co_await store_.sync(object_)).errnoOrZero();
     outcome_.extent.verifier = store_.verifier();
   }
 
@@ -149,6 +151,7 @@ class ExtentRun {
     if (op_ == BulkOp::kWrite) {
       request.op = PeerOp::kWrite;
       if ((extent_.flags & kExtentSpaceGranted) != 0) request.flags = kPeerBehind;
+      if (isDurable()) request.flags |= kPeerSyncs;
       request.words = {sums_, blockPieces(extent_.offsetBytes, extent_.lengthBytes)};
       request.data = memory_;
       request.keepReserve = (extent_.flags & kExtentKeepReserve) != 0;

@@ -111,7 +111,7 @@ std::string checkPeerHeader(const PeerHeader& header, bool isReply) {
     return isReply ? "unexpected request" : "unexpected reply";
   if (header.op < PeerOp::kWrite || header.op > PeerOp::kStoreCursor)
     return "unknown operation " + std::to_string(static_cast<int>(header.op));
-  if (header.flags >= 2 * kPeerLost) return "unknown flags " + std::to_string(header.flags);
+  if (header.flags >= 2 * kPeerSyncs) return "unknown flags " + std::to_string(header.flags);
   if (header.hops >= kChainMembersMax || header.wordCount > kPeerWordsMax ||
       header.dataBytes > (isReply ? kBlockBytes : kBulkPayloadBytesMax))
     return "a count exceeds its limit";

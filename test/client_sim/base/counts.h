@@ -26,7 +26,7 @@ inline constexpr auto kCountNames = std::to_array<std::string_view>({
     "queued-rename", "queued-replacement", "queued-link", "queued-unlink-of-link", "publication",
     "snapshot-read", "deletion-refused", "pinned-again", "snapshot-lost",
     "loss-seen", "rename-reports-loss", "change-reports-loss", "fsync-reports-loss",
-    "close-reports-loss", "unmount-reports-loss", "calls", "steps"});
+    "close-reports-loss", "unmount-reports-loss", "durable-write", "calls", "steps"});
 // clang-format on
 
 using Counts = std::array<uint64_t, kCountNames.size()>;

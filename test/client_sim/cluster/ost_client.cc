@@ -20,7 +20,9 @@ class OstClient final : public DataClient {
 
   void setMap(ClusterMap map) override {
     for (const auto& ost : map.osts) mdts_.at(map.mdt).isDown.at(ost.index) = !ost.active;
+    level_ = std::max(level_, map.featureLevel);
   }
+  FeatureLevel featureLevel() const override { return level_; }
   void setSession(SessionId session, uint32_t epoch) override {
     trace("n%d: session %lx", mount_.node, session.value);
     auto& known = mount_.sessions.at(session.mdt());
@@ -82,6 +84,7 @@ class OstClient final : public DataClient {
       modifiedAt = wallTime();
       return 0;
     };
+    if (piece.isDurable) count("durable-write");
     auto finish = [grant = piece.spaceGrantBytes, done = std::move(done)](Status status) {
       if (!status) return done(status.error());
       if (grant != nullptr) *grant = chance(95) ? 32 * kMiB : 0;
@@ -187,6 +190,7 @@ class OstClient final : public DataClient {
   MountFacts& mount_;
   Host& process_;
   std::array<Mdt, kSimulatedMdtsMax> mdts_;
+  FeatureLevel level_ = 0;
   Action onStale_;
   Moment lastReplied_ = 0;
 };

@@ -14,7 +14,7 @@ for rare in 605 420 6305 106004 107864 143695 147548 5512316 22986; do "$sim" --
 for rare in 43 6 67; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
 
 # The simulator notices each rule that is weakened.
-for rule in activation verifier lease open-marks owed-marks owed-epochs flush $(by_form "" old-report); do
+for rule in activation verifier lease open-marks owed-marks owed-epochs flush durable-writes $(by_form "" old-report); do
   ! "$sim" --weaken "$rule" --seeds 3000 >"$WORK/$rule" || fail "the weakened rule '$rule' was not noticed"
   grep '^seed [0-9]*: invariant' "$WORK/$rule" || fail "'$rule' broke no invariant: $(tail -n 3 "$WORK/$rule")"
 done

@@ -101,6 +101,23 @@ def visible(a, b):
         os.close(file)
 
 
+def crash_with_large_writes(a, b, osts, restarter):
+    """The client keeps the buffers in which these arrive. They start neither at a page nor at a MiB."""
+    file = begin(f"{a}/large")
+    data = os.urandom(6 * MIB + 1000)
+    # Each FUSE thread receives into a write buffer after its first such write.
+    for _ in range(3):
+        assert os.pwrite(file, bytes(len(data)), 3) == len(data)
+    os.fsync(file)
+    with stopped(osts):
+        assert os.pwrite(file, data, 3) == len(data)
+        restarter.crash(a)
+    assert read(f"{b}/large") == b"old" + data
+    os.fsync(file)
+    os.close(file)
+    await_caching(a)
+
+
 def crash(a, b, osts):
     restarter = Restarter()
     file = begin(f"{a}/crashed")
@@ -112,6 +129,7 @@ def crash(a, b, osts):
     os.fsync(file)
     os.close(file)
     await_caching(a)
+    crash_with_large_writes(a, b, osts, restarter)
     file = begin(f"{a}/restarted")
     with stopped(osts):
         expected = write_unsent(file)

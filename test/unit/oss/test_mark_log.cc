@@ -119,6 +119,7 @@ TEST_CASE("a corrupt record of the log does not hide later ones") {
   flipByte(f.disk / "index/marks", kMarkRecordBytes + 16);
   f.reopen();
   CHECK(f.list() == Keys{"k2"});
+  CHECK(f.index->hasLostRecords());
 }
 
 TEST_CASE("an index starts with a damaged log, and has a new verifier if marks may be lost") {
@@ -131,7 +132,7 @@ TEST_CASE("an index starts with a damaged log, and has a new verifier if marks m
   const uint64_t first = f.index->verifier();
   if (stopsCleanly) f.index->noteOrderlyStop();
   f.index.reset();
-  bool isReplaceable = true;
+  bool isReplaceable = true, mayBeTorn = false;
   SECTION("unreadable") {
     std::filesystem::remove(log);
     std::filesystem::create_directory(log);
@@ -148,8 +149,13 @@ TEST_CASE("an index starts with a damaged log, and has a new verifier if marks m
   }
   SECTION("corrupt in its last record") {
     flipByte(log, (2 * kMarkRecordBytes) + 16);
+    mayBeTorn = true;
+  }
+  SECTION("corrupt in two slots") {
+    for (const off_t slot : {2, 3}) flipByte(log, (slot * off_t{kMarkRecordBytes}) + 16);
   }
   f.reopen();
+  CHECK(f.index->hasLostRecords() == (!stopsCleanly && !mayBeTorn));
   const uint64_t second = f.index->verifier();
   CHECK((second == first) == stopsCleanly);
   CHECK(f.index->lostUnsynced() == !stopsCleanly);
@@ -183,6 +189,73 @@ TEST_CASE("a stored record of the mark log, version 1, is read") {
   const MarkRecord record = decodeMarkRecord(stored).value_or(MarkRecord());
   CHECK(record.number == 7);
   CHECK(record.keys == Keys{"one", "two"});
+}
+
+TEST_CASE("a stored record of the mark log, version 2, is read") {
+  using namespace std::string_literals;
+  std::string stored = "\2\7\0\0\0\0\0\0\0\1\0\3\0\0\0one\1\0\3\0\0\0key\5\0\0\0value"s;
+  stored.resize(4088);
+  stored += Writer().put(blockSum(stored.data(), stored.size())).take();
+  const MarkRecord record = decodeMarkRecord(stored).value_or(MarkRecord());
+  CHECK(record.number == 7);
+  CHECK(record.keys == Keys{"one"});
+  CHECK(record.values == LoggedValues{{"key", "value"}});
+}
+
+// A new replica, whose first sync may use the log.
+struct SyncedReplica : StoreFixture {
+  explicit SyncedReplica(FeatureLevel level = kLevelSmallFiles) {
+    index().setFeatureLevel(level);
+    REQUIRE(write(id, 0, data) == 0);
+    REQUIRE(wait(store().sync(id, ObjectStore::Urgency::kNowOfReplica)).ok());
+  }
+  std::string log() const { return path() + "/index/marks"; }
+
+  const ObjectId id = objectNumber(1);
+  const Bytes data = Bytes(2000, std::byte{1});
+};
+
+TEST_CASE("the first sync of a small replica needs no commit from feature level 16 on") {
+  const FeatureLevel level = GENERATE(kLevelSmallFiles - 1, kLevelSmallFiles);
+  SyncedReplica f(level);
+  CHECK(f.index().commits() == (level == kLevelSmallFiles ? 0 : 1));
+  CHECK(recordOf(f, f.id).sizeBytes == f.data.size());
+  f.reboot();
+  CHECK((f.read(f.id, 0, kBlockBytes, true).data == f.data));
+  flipByte(f.onlyFile(), 5);
+  CHECK(f.read(f.id, 0, kBlockBytes, true).error == EIO);
+}
+
+TEST_CASE("a logged record leaves the log with the next commit of any object") {
+  SyncedReplica f;
+  REQUIRE(f.write(objectNumber(2), 0, f.data) == 0);
+  REQUIRE(f.sync(objectNumber(2)) == 0);
+  std::filesystem::remove(f.log());
+  f.reboot();
+  CHECK_FALSE(recordOf(f, f.id).dirty);
+}
+
+TEST_CASE("the log brings back no record that was changed or removed") {
+  SyncedReplica f;
+  const bool destroys = GENERATE(false, true);
+  if (destroys)
+    REQUIRE(f.wait(f.store().destroy(f.id)).ok());
+  else
+    REQUIRE(f.write(f.id, 0, Bytes(100)) == 0);
+  f.reboot();
+  if (destroys)
+    CHECK(f.read(f.id, 0, kBlockBytes).missing);
+  else
+    CHECK(recordOf(f, f.id).dirty);
+}
+
+TEST_CASE("a replica whose logged record is corrupt keeps its data, but must be compared") {
+  SyncedReplica f;
+  flipByte(f.log(), kMarkRecordBytes + 16);
+  f.reopen();
+  CHECK(f.index().lostUnsynced());
+  CHECK((f.read(f.id, 0, kBlockBytes).data == f.data));
+  CHECK_FALSE(f.wait(f.store().unproven(f.id)).blocks.empty());
 }
 
 TEST_CASE("changes that may wait share the next commit, and do not delay the log") {

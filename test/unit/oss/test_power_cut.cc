@@ -174,9 +174,14 @@ class Lives {
   }
 
  private:
+  // Half of the objects are synced as replicas are.
+  static ObjectStore::Urgency urgencyOf(uint64_t number) {
+    return number % 2 == 0 ? ObjectStore::Urgency::kNow : ObjectStore::Urgency::kNowOfReplica;
+  }
   ObjectId idOf(uint64_t number) { return objectNumber(1 + number * 1000); }
 
   void live() {
+    store_.index().setFeatureLevel(kFeatureLevelMax);
     for (int i = 0; i < kStepsPerLife; ++i) step();
   }
 
@@ -194,7 +199,7 @@ class Lives {
     Content next = history.now();
     switch (random_() % 12) {
       case 0:
-        REQUIRE(store_.sync(id) == 0);
+        REQUIRE(store_.wait(store_.store().sync(id, urgencyOf(number))).ok());
         return history.promise(recorder_->operations());
       case 1:
         if (random_() % 3 != 0) return;

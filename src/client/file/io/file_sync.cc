@@ -23,6 +23,7 @@ void FileSync::sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer) {
 
 Task<> FileSync::serveSync(InodePtr inode, Losses::Mark mark, Answer<Done> answer) {
   co_await inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible);
+  io_.writeBack.prepareSync(*inode);
   co_await io_.writeBack.flush(inode);
   const Access syncing = co_await inode->syncs->exclusive();
   Status status = co_await syncObjects(inode);

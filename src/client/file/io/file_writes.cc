@@ -258,6 +258,9 @@ Result<FileWrites::Step> FileWrites::plan(Write& write, Attempt& attempt, Ticket
         {.extent = extent,
          .data = write.data.subspan(extent.fileOffsetBytes - write.offset, extent.lengthBytes),
          .keepReserve = extent.object.component == extensible});
+  attempt.pieces.front().isDurable = write.writer.syncFollows && attempt.pieces.size() == 1 &&
+                                     attempt.range.lengthBytes <= kDurablePieceBytesMax &&
+                                     io_.data.featureLevel() >= kLevelSmallFiles;
   if (write.writer.mayBeHeldBack) attempt.session = io_.writeBack.session(inode.id.birthMdt());
   return Step::kSend;
 }

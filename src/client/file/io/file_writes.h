@@ -31,6 +31,7 @@ class FileWrites {
     bool killPrivileges = false;  // without CAP_FSETID: set-user-ID and set-group-ID bits go first
     bool ignoresQuotas = false;   // CAP_SYS_RESOURCE; else a write can fail with EDQUOT
     bool mayBeHeldBack = false;   // while no other client uses the file, see WriteBack
+    bool syncFollows = false;     // as with O_SYNC, so a small write takes the sync along
     WriteBack::Mode holding = WriteBack::Mode::kGather;
     // Runs once before the answer, which may also wait for other clients. It does not run for a
     // write that is withdrawn while it is queued for access.

@@ -168,8 +168,10 @@ class FakeData final : public DataClient {
   uint64_t spaceGrantBytes = 0;
   int withdrawals = 0;
   bool soft = false;
+  FeatureLevel level = 0;
   std::function<void()> fence;  // completes the last one
 
+  FeatureLevel featureLevel() const override { return level; }
   bool timesOutChanges() const override { return soft; }
   void fencePredecessor(std::vector<ObjectRef>, std::function<void()> done) override {
     fence = std::move(done);
@@ -197,7 +199,8 @@ class FakeData final : public DataClient {
   void write(std::vector<WritePiece> pieces, ChangeCompletion done, Unwanted unwanted,
              Misplaced misplaced) override {
     if (misplaced && *misplaced) return done(Errno(EIO));
-    addChange("write", pieces.size(), std::move(done), [this, pieces, unwanted] {
+    const char* name = pieces.front().isDurable ? "durable write" : "write";
+    addChange(name, pieces.size(), std::move(done), [this, pieces, unwanted] {
       for (auto& piece : pieces) {
         if (piece.spaceGrantBytes != nullptr) *piece.spaceGrantBytes = spaceGrantBytes;
         auto& object = objects[piece.extent.object];

@@ -62,6 +62,74 @@ TEST_CASE("a write waits for the reply to an earlier one that it overlaps") {
   CHECK(f.read(0, 8) == "fisecond");
 }
 
+// The file is synced, and the mount expects the next fsync.
+struct BehindAfterSync : Behind {
+  BehindAfterSync() {
+    data.level = kLevelSmallFiles;
+    beginSync();
+    script.answerAll();
+  }
+  void beginSync() {
+    error = EINPROGRESS;
+    files.syncs().sync(inode, handle, [this](Status status) { error = status.errnoOrZero(); });
+  }
+  // The requests of an fsync, one round trip after another.
+  Names requestsOfSync() {
+    Names all;
+    for (beginSync(); !script.asked().empty(); script.answer(all.back()))
+      all.push_back(script.asked().front());
+    return all;
+  }
+
+  int error = 0;
+};
+
+TEST_CASE("small writes and their fsync are one request to the OST") {
+  BehindAfterSync f;
+  for (int round = 0; round < 2; ++round) {
+    REQUIRE(f.put(0, "small"));
+    REQUIRE(f.put(5, " file"));
+    CHECK(f.requestsOfSync() == Names{"durable write", "report"});
+    CHECK(f.error == 0);
+  }
+  CHECK(f.read(0, 10) == "small file");
+}
+
+TEST_CASE("an fsync reports the error of its durable write") {
+  BehindAfterSync f;
+  REQUIRE(f.put(0, "small"));
+  f.data.error = ENOSPC;
+  CHECK(f.requestsOfSync().front() == "durable write");
+  CHECK(f.error == ENOSPC);
+}
+
+TEST_CASE("after a small write without fsync, the next leaves at once and is synced as usual") {
+  BehindAfterSync f;
+  REQUIRE(f.put(0, "closed"));
+  CHECK(f.close() == 0);
+  REQUIRE(f.put(0, "again"));
+  CHECK(f.script.asked() == Names{"write"});
+  CHECK(f.requestsOfSync() == Names{"write", "sync", "report"});
+}
+
+TEST_CASE("a durable write does not hide the loss of an earlier one") {
+  BehindAfterSync f;
+  f.write(0, "lost");
+  f.data.verifier = 2;
+  f.files.writes().write(f.inode, 4, std::as_bytes(std::span("kept")), {.syncFollows = true},
+                         [](Result<size_t> written) { CHECK(written.ok()); });
+  REQUIRE(f.script.answer("durable write"));
+  CHECK(f.requestsOfSync().front() == "sync");
+  CHECK(f.error == EIO);
+}
+
+TEST_CASE("below feature level 16, no write is durable") {
+  BehindAfterSync f;
+  f.data.level = kLevelSmallFiles - 1;
+  REQUIRE(f.put(0, "small"));
+  CHECK(f.requestsOfSync() == Names{"write", "sync", "report"});
+}
+
 // The second MiB of the file is in an object that does not exist yet, on the same chain.
 struct BehindWithNewObject : Behind {
   BehindWithNewObject() {
@@ -176,14 +244,20 @@ struct Process {
   explicit Process(std::unique_ptr<RecordFile> file) : records(std::move(file)) {}
   ~Process() { script.answerAll(); }
 
-  void hold(uint64_t offset, const std::string& text) {
-    const WritePiece piece{{kObject, {}, offset, text.size()}, std::as_bytes(std::span(text))};
+  // Returns whether a write buffer was available to receive it into.
+  bool hold(uint64_t offset, const std::string& text) {
+    const auto received = WriteBuffers::behind(writeBack.buffers().takeForReceiving(80));
+    auto bytes = std::as_bytes(std::span(text));
+    if (received) bytes = {received->data, std::ranges::copy(bytes, received->data).out};
+    const WritePiece piece{{kObject, {}, offset, text.size()}, bytes};
     const Layout layout{kObject.generation,
                         {{.stripeCount = 1, .chains = {ChainId{0}}, .exists = {true}}}};
     const MutexLock lock(innerState(*inode).mutex);
     REQUIRE(writeBack.hold(inode, innerState(*inode).held, layout, {&piece, 1},
                            WriteBack::Mode::kGather,
-                           writeBack.session(0)) == WriteBack::Outcome::kHeld);
+                           writeBack.session(0), received) == WriteBack::Outcome::kHeld);
+    adopted += std::ranges::count(innerState(*inode).held, received, &HeldWrite::buffer);
+    return received != nullptr;
   }
   // A successor's view of the same memory.
   std::unique_ptr<RecordFile> pass() const {
@@ -207,6 +281,7 @@ struct Process {
   WriteBack writeBack{mds, data, alarms, records.get()};
   InodePtr inode = std::make_shared<Inode>(kFile, records.get());
   std::vector<Recorded<ChangeRecord>> inherited;
+  ptrdiff_t adopted = 0;  // writes that have kept the buffer in which they arrived
 };
 
 TEST_CASE("a successor sends buffered writes in order, and only in their session") {
@@ -237,6 +312,57 @@ TEST_CASE("a successor sends buffered writes in order, and only in their session
                            std::as_bytes(std::span(expected))));
 }
 
+TEST_CASE("large writes at any offset keep their buffers, also for a successor") {
+  std::mt19937 random(Catch::getSeed());
+  const uint64_t start = GENERATE(0, 48, kMiB / 2, kMiB - 48);
+  Process first(RecordFile::create());
+  first.writeBack.noteSession({5});
+  first.data.level = kLevelSmallFiles;
+  std::string expected(start, '\0');
+  for (const size_t bytes : {kMiB, kMiB, kMiB, size_t{100}, kMiB, kMiB - 4000}) {
+    std::string text(bytes, '\0');
+    for (size_t i = 0; i < bytes; i += 7) text[i] = static_cast<char>(random());
+    CHECK(first.hold(expected.size(), text) == (expected.size() != start));
+    expected += text;
+  }
+  CHECK(first.adopted >= 2);
+
+  Process second(first.pass());
+  Process& sender = GENERATE(false, true) ? second : first;
+  if (&sender == &second) {
+    REQUIRE(second.inherit() == innerState(*first.inode).held.size());
+    second.writeBack.noteSession({5});
+    second.writeBack.resume(second.inode);
+    second.data.fence();
+  }
+  sender.writeBack.flush(sender.inode, [] {});
+  sender.script.answerAll();
+  CHECK(std::ranges::equal(sender.data.objects[Process::kObject],
+                           std::as_bytes(std::span(expected))));
+}
+
+TEST_CASE("nothing is received into write buffers below feature level 16") {
+  Process process(RecordFile::create());
+  process.data.level = kLevelSmallFiles - 1;
+  process.hold(48, std::string(kMiB, 'x'));
+  CHECK_FALSE(process.hold(kMiB + 48, std::string(kMiB, 'x')));
+}
+
+TEST_CASE("receiving leaves buffers for copies, and ends with the large writes") {
+  const auto records = RecordFile::create();
+  const auto buffers = std::make_shared<WriteBuffers>(records.get());
+  std::vector<WriteBuffers::Buffer> taken(WriteBuffers::kUsedWhileReceivingMax - 1);
+  std::ranges::generate(taken, [&] { return buffers->take(); });
+  buffers->noteLargeWrite();
+  auto last = buffers->takeForReceiving(80);
+  CHECK(last != nullptr);
+  CHECK(buffers->takeForReceiving(80) == nullptr);
+  CHECK(buffers->take() != nullptr);
+  last = nullptr;
+  buffers->trim();
+  CHECK(buffers->takeForReceiving(80) == nullptr);
+}
+
 TEST_CASE("buffers are void once a process that does not know them has had the records") {
   Process first(RecordFile::create());
   first.hold(0, "stale");
@@ -265,7 +391,14 @@ TEST_CASE("a stored write buffer is sent") {
   REQUIRE(ftruncate(file->descriptor(), 8 * kChunk) == 0);
   store(kChunk, {8, 16, 0, 0, 7, 0, 3, 2});
   store(2 * kChunk, {0, 1, 0, 1, 5, 0, 9, 0, 7, 0, 1, 0, 0, 0, 0x100000, 0, 0x30000, 0x30004});
-  store((3 * kChunk) + 0x10000, {0x61616161});
+  if (GENERATE(false, true)) {  // version 5
+    store(8, {5});
+    store((2 * kChunk) + 72, {0xcfffe, 0});
+    store((7 * kChunk) + 0x1fffc, {0x61610000});
+    store((2 * kChunk) + 0x10000, {0x6161});
+  } else {
+    store((3 * kChunk) + 0x10000, {0x61616161});
+  }
   auto loaded = RecordFile::open(Descriptor(dup(file->descriptor())));
   loaded->load();
   Process next(std::move(loaded));
@@ -276,7 +409,7 @@ TEST_CASE("a stored write buffer is sent") {
   next.script.answerAll();
   const auto& object = next.data.objects[Process::kObject];
   REQUIRE(object.size() == 0x130004);
-  CHECK(object.back() == std::byte{'a'});
+  CHECK(std::ranges::count(object, std::byte{'a'}) == 4);
 }
 
 }  // namespace trainfs::client::test::write_behind_test
