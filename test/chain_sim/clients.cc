@@ -132,7 +132,8 @@ Task<> Clients::serveChange(Server& server, ChangePtr change, uint32_t attempt, 
     data.assign(request.lengthBytes, std::byte{valueOfChange(change->number)});
     request.data = data;
     if (cluster_.streams && change->number % 4 != 0) request.flags = oss::kPeerBehind;
-    if (change->isDurable && world_.weakened != Rule::kDurableWrites) request.flags |= oss::kPeerSyncs;
+    if (change->isDurable && world_.weakened != Rule::kDurableWrites)
+      request.flags |= oss::kPeerSyncs;
     request.words = {sums.data(), sumPieces(request.offsetBytes, data, sums.data())};
   }
   const bool allowed = !change->done && !change->fenced, excused = mayFail(server, object);

@@ -18,19 +18,19 @@ using Action = std::function<void()>;
 // A rule of the protocol that the simulator breaks on purpose, to show that it notices.
 enum class Rule : uint8_t {
   kNone,
-  kActivation,  // MDT0 activates an epoch but leaves the absent members complete
-  kVerifier,    // a revived chain keeps its verifier
-  kLease,       // MDT0 drops a silent member before its lease is over
-  kOpenMarks,   // a power cut loses the `open` marks
-  kOwedMarks,   // the index stores no `owed` marks
-  kOldReport,   // MDT0 promotes members on a report of an earlier epoch
-  kFlush,       // fdatasync does nothing
-  kOwedEpochs,  // the index stores `owed` marks without their epochs
+  kActivation,     // MDT0 activates an epoch but leaves the absent members complete
+  kVerifier,       // a revived chain keeps its verifier
+  kLease,          // MDT0 drops a silent member before its lease is over
+  kOpenMarks,      // a power cut loses the `open` marks
+  kOwedMarks,      // the index stores no `owed` marks
+  kOldReport,      // MDT0 promotes members on a report of an earlier epoch
+  kFlush,          // fdatasync does nothing
+  kOwedEpochs,     // the index stores `owed` marks without their epochs
   kDurableWrites,  // the members do not sync a durable write
 };
-inline constexpr std::array kRuleNames = {"none",       "activation", "verifier",
-                                          "lease",      "open-marks", "owed-marks",
-                                          "old-report", "flush",      "owed-epochs", "durable-writes"};
+inline constexpr std::array kRuleNames = {"none",        "activation",    "verifier",   "lease",
+                                          "open-marks",  "owed-marks",    "old-report", "flush",
+                                          "owed-epochs", "durable-writes"};
 
 // What a run has covered. It is vacuous if one of these stays zero.
 enum class Count : uint8_t {
@@ -73,7 +73,7 @@ enum class Count : uint8_t {
   kLateFrames,
 };
 inline constexpr std::array kCountNames = {"acknowledged writes",
-"durable writes",
+                                           "durable writes",
                                            "acknowledged punches",
                                            "acknowledged syncs",
                                            "acknowledged truncations",
@@ -107,7 +107,7 @@ inline constexpr std::array kCountNames = {"acknowledged writes",
                                            "clean shutdowns",
                                            "wiped disks",
                                            "corrupt index records",
-"records lost with the mark log",
+                                           "records lost with the mark log",
                                            "late frames"};
 static_assert(kCountNames.size() == static_cast<size_t>(Count::kLateFrames) + 1);
 using Counts = std::array<uint64_t, kCountNames.size()>;

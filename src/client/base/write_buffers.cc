@@ -59,8 +59,9 @@ std::byte* WriteBuffers::map(const WriteBuffer& buffer) const {
   for (size_t i = 0; records_ != nullptr && i < 2 * kBufferChunks; ++i) {
     const size_t part = i % kBufferChunks, at = part * kBufferPartBytes;
     const size_t offset = ((buffer.chunk + part) * RecordFile::kChunkBytes) + kBufferGapBytes;
-    if (mmap(data + (i / kBufferChunks * kBytes) + at, std::min(kBufferPartBytes, kBytes - at), kAccess, MAP_SHARED | MAP_FIXED,
-             records_->descriptor(), static_cast<off_t>(offset)) == MAP_FAILED) {
+    if (mmap(data + (i / kBufferChunks * kBytes) + at, std::min(kBufferPartBytes, kBytes - at),
+             kAccess, MAP_SHARED | MAP_FIXED, records_->descriptor(),
+             static_cast<off_t>(offset)) == MAP_FAILED) {
       munmap(memory, kBufferMappingBytes);
       return nullptr;
     }

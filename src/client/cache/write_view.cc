@@ -84,7 +84,8 @@ StoredWrite WriteView::noteStored(const PlannedWrite& write, const Verifiers& ve
   inode_.unreported.killPrivileges |= privileged;
   for (size_t i = 0; i < write.pieces.size(); ++i) {
     const ObjectExtent& extent = write.pieces[i].extent;
-    if (!write.pieces[i].isDurable) inode_.noteUnsynced({extent.object, extent.chain}, verifiers[i]);
+    if (!write.pieces[i].isDurable)
+      inode_.noteUnsynced({extent.object, extent.chain}, verifiers[i]);
     inode_.noteExisting(extent.object);
   }
   return {.isFirstChange = first, .clearsPrivileges = privileged};

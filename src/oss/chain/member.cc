@@ -360,9 +360,8 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
 
 Task<Status> Member::write(const PeerRequest& request, Admission admission) {
   writtenSinceRoom_ += request.data.size();
-  const Status written =
-      co_await store.write(request.object, request.offsetBytes, request.data, request.words.data(),
-                           admission, writingOf(request));
+  const Status written = co_await store.write(request.object, request.offsetBytes, request.data,
+                                              request.words.data(), admission, writingOf(request));
   if (!written || (request.flags & kPeerSyncs) == 0) co_return written;
   co_return statusOf(co_await store.sync(request.object, ObjectStore::Urgency::kNowOfReplica));
 }

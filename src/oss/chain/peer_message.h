@@ -57,7 +57,7 @@ inline constexpr uint8_t kPeerResyncs = 2;     // counts for the rebuild rate
 inline constexpr uint8_t kPeerSettles = 4;     // kFinish: and then kSettle
 // kWrite: the client has acknowledged the write to its program. Older members ignore this flag.
 inline constexpr uint8_t kPeerBehind = 4;
-inline constexpr uint8_t kPeerSyncs = 32;      // kWrite, from feature level 16 on: and then kSync
+inline constexpr uint8_t kPeerSyncs = 32;  // kWrite, from feature level 16 on: and then kSync
 // Also in replies.
 inline constexpr uint8_t kPeerExists = 8;  // kList replies: there are more pages
 inline constexpr uint8_t kPeerLost = 16;   // it exists, but no member has its data

@@ -32,7 +32,7 @@ class ObjectSyncer {
   enum class Urgency : uint8_t {
     kNow,
     kNowOfReplica,  // the mark log may take its first record, because other copies can restore that
-    kBackground,  // a small object may wait for others that are being flushed, to share a commit
+    kBackground,    // a small object may wait for others that are being flushed, to share a commit
   };
   // Objects up to this size cost less to flush than to commit, so more are cleaned together.
   static constexpr uint64_t kSmallObjectBytes = kMiB;

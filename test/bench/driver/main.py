@@ -23,8 +23,8 @@ docs/contributors/benchmarks.md defines the rows and the output.
 Run it as root on an idle machine. One run of one system takes a few minutes.
 
 With --site, the systems store three copies, and each client is in a network namespace of its own, --rtt-ms away from
-the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs` and
-`training`. The default is --results bench-site.json.
+the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs`,
+`training`, and snapshot_epoch_again for trainfs and local. The default is --results bench-site.json.
 
 trainfs      3 MDSs, 3 OSTs in 3 racks, keys and write-behind, with -o nolocal_reads
 trainfs-sync the same without write-behind

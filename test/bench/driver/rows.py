@@ -61,6 +61,7 @@ DISTANCE = ("write_8k_fsync", "read_1m_cold")  # also measured over a longer lin
 CPU_COSTS = ("cpu_per_gb_write", "cpu_per_gb_cold_read")
 DISK_COST = "disk_bytes_per_tiny_file"
 COSTS = (*CPU_COSTS, DISK_COST)
+SNAPSHOT_EPOCH = "snapshot_epoch_again"
 SERVER_CPU = ("server_cpu_per_create", "server_cpu_per_lookup", "server_cpu_per_small_write")
 # Measured by cpu_workloads.py.
 LEADER_CPU = ("leader_cpu_queued_create", "leader_cpu_sync_create", "leader_cpu_rename")
@@ -72,7 +73,7 @@ CPU = (*LEADER_CPU, WRITE_CPU, WRITE_SPEED, DATASET_READ, SHARED_READ, *CHECKPOI
 WITH_TORCH = (*TRAINING, *CHECKPOINTS)
 ON_LOOPBACK = (*BASIC, *TRAINING)
 AT_SITE = (*EVERYDAY, *COSTS, *TRAINING)
-ALL = (*BASIC, *AT_SITE, *SERVER_CPU, *CPU)
+ALL = (*BASIC, *AT_SITE, SNAPSHOT_EPOCH, *SERVER_CPU, *CPU)
 GROUPS = {"basic": BASIC, "training": TRAINING, "everyday": EVERYDAY, "costs": COSTS}
 # The rows that create or remove many files.
 DIRECTORY_OPERATIONS = ("small_create_write_100k", "create_empty_x4", "unlink_x4", "untar_small_files")

@@ -33,6 +33,7 @@ FLOORS = {
 }
 LOCAL_SHARE = 0.9  # A row that reaches this share of the local file system also meets its floor.
 DISTANCE_FLOOR = 0.8
+SNAPSHOT_FLOOR = 0.8  # of the local file system
 
 
 def ours(results: Results) -> list[str]:
@@ -58,7 +59,8 @@ def against_peers(results: Results, of_rows: tuple[str, ...]) -> str:
 
 
 def everyday(results: Results) -> str:
-    return against_peers(results, rows.EVERYDAY)
+    snapshot = comparison(results, [rows.SNAPSHOT_EPOCH], [SITE, "local"], [(SITE, "local")])
+    return paragraphs(against_peers(results, rows.EVERYDAY), snapshot)
 
 
 def training(results: Results) -> str:
@@ -91,4 +93,6 @@ def floors(results: Results) -> str:
         for row in rows.DISTANCE
         if (value := ratio(results, row, DISTANT, SITE))
     ]
+    if value := ratio(results, rows.SNAPSHOT_EPOCH, SITE, "local"):
+        body.append(line(f"{rows.SNAPSHOT_EPOCH} : local", SNAPSHOT_FLOOR, value))
     return markdown([f"{SITE} : best peer", "floor", "ratio", "to local", ""], body)

@@ -1,13 +1,18 @@
 """The systems as sites run them: three copies, a network between the client and the servers, and cold disks."""
 
+import contextlib
+import re
 import shlex
+import subprocess
+import time
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TextIO
 
-from commands import MINICLUSTER, program, run
+from commands import MINICLUSTER, BenchError, output, program, run
 from link import Link
-from rows import AT_SITE, DISTANCE, EVERYDAY, TRAINING
+from rows import AT_SITE, DISTANCE, EVERYDAY, SNAPSHOT_EPOCH, TRAINING
 from systems import Local, Replicated, write_behind_options
 
 DROP_CACHES = "sync && echo 1 >/proc/sys/vm/drop_caches"
@@ -77,6 +82,8 @@ class SiteTrainfs(SitePeer):
         self.options = ",".join(filter(None, ["nolocal_reads", options]))
         if build:
             self.environment["TRAINFS_BUILD"] = build
+        if re.search(r"\n  (\[no\])?snapshot\b", output(program("trainfs-client", build), "--list-options")):
+            self.rows = (*AT_SITE, SNAPSHOT_EPOCH)
 
     def local_command(self, verb: str) -> list[str]:
         arguments = {"up": [*self.shape, "--mount", self.mount, "-o", self.options], "remount": [self.mount]}
@@ -84,16 +91,40 @@ class SiteTrainfs(SitePeer):
 
     def request_copies(self, log: TextIO) -> None:
         """Three copies are the default, once all OSTs have registered."""
-        command = [*self.link.on_servers, program("tfs", self.build), "health", "--wait", "60", self.mount]
+        self.tfs(log, "health", "--wait", "60", self.mount)
+
+    def tfs(self, log: TextIO, *words: str) -> None:
+        command = [*self.link.on_servers, program("tfs", self.build), *words]
         run(command, log, TRAINFS_KEY=f"{self.state}/keys/admin.key")
+
+    @contextlib.contextmanager
+    def frozen(self, folder: Path, log: TextIO) -> Iterator[Path]:
+        """Mounts a snapshot of the folder on the node."""
+        self.tfs(log, "snapshot", "create", str(folder), "frozen")
+        file_system = output("findmnt", "-n", "-o", "SOURCE", self.mount)
+        source, path = f"{file_system}/{folder.relative_to(self.mount)}/.snapshots/frozen", self.directory / "snapshot"
+        path.mkdir()
+        options = f"snapshot,key={self.state}/keys/client.key,{self.options}"
+        command = [*self.link.on_node, program("trainfs-client", self.build), "-f", "-o", options, source, str(path)]
+        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0) as client:
+            try:
+                while not path.is_mount():
+                    if client.poll() is not None:
+                        raise BenchError("cannot mount the snapshot")
+                    time.sleep(0.02)
+                yield path
+            finally:
+                client.terminate()  # It unmounts.
 
 
 class DistantTrainfs(SiteTrainfs):
-    rows = DISTANCE
+    def __init__(self, name: str, directory: Path, site: Site) -> None:
+        super().__init__(name, directory, site)
+        self.rows = DISTANCE
 
 
 class SiteLocal(Local):
-    rows = (*EVERYDAY, *TRAINING)
+    rows = (*EVERYDAY, *TRAINING, SNAPSHOT_EPOCH)
 
     def __init__(self, name: str, directory: Path, site: Site) -> None:
         super().__init__(name, directory)

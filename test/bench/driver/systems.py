@@ -21,9 +21,9 @@ READAHEAD_KB = 4096  # the same as trainfs
 
 
 def write_behind_options(build: str) -> list[str]:
-    """Returns the option of `minicluster up`, if the build has it. An empty `build` is this checkout's."""
+    """Returns the options of `minicluster up` for all that a build can queue. An empty `build` is this checkout's."""
     usage = output(program("mkfs.trainfs", build), "--help")
-    return ["--write-behind"] if "--write-behind" in usage else []
+    return [option for option in ("--write-behind", "--queued-renames") if option in usage]
 
 
 class System:
@@ -63,6 +63,10 @@ class System:
     def remount(self, log: TextIO) -> None:
         if command := self.remount_command():
             run(["sh", "-c", command], log)
+
+    def frozen(self, folder: Path, log: TextIO) -> contextlib.AbstractContextManager[Path]:
+        """Yields the fastest place to read a folder that no longer changes."""
+        return contextlib.nullcontext(folder)
 
     def cpu_seconds(self) -> float:
         """Returns the user and system time of the system's running processes."""

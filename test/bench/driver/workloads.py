@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, TextIO
 
 import rows
-from commands import BENCH, ROOT, BenchError, run
+from commands import BENCH, ROOT, BenchError, printed_number, run
 from cpu_system import TimedCluster
 from cpu_workloads import CpuRun
 from saved import Row
@@ -68,6 +68,7 @@ class Run:
             self.system.up(self.plan.log)
             results = self.fsbench() | self.access_patterns() | self.shared_file()
             results |= self.everyday() | self.cpu_costs() | self.disk_cost() | self.server_cpu() | self.training()
+            results |= self.snapshot_epoch()
             if isinstance(self.system, TimedCluster):
                 results |= CpuRun(self.system, self.wanted, self.plan.scale, self.plan.python, self.plan.log).measure()
         finally:
@@ -160,6 +161,17 @@ class Run:
         for number in range(count):
             (folder / str(number)).write_bytes(os.urandom(TINY_FILE_BYTES))
         return {rows.DISK_COST: {"value": round((settled_bytes() - before) / count), "unit": "B/file"}}
+
+    def snapshot_epoch(self) -> dict[str, Row]:
+        if rows.SNAPSHOT_EPOCH not in self.wanted:
+            return {}
+        folder, count = Path(self.system.mount, "epochs"), str(max(1, round(3000 * self.plan.scale)))
+        command = [sys.executable, str(BENCH / "warm_epoch.py")]
+        run([*command, "write", count, str(folder)], self.plan.log)
+        self.system.remount(self.plan.log)
+        with self.system.frozen(folder, self.plan.log) as path:
+            rate = printed_number([*command, "read", count, str(path)], self.plan.log)
+        return {rows.SNAPSHOT_EPOCH: {"value": round(rate, 1), "unit": "files/s"}}
 
     def server_cpu(self) -> dict[str, Row]:
         """The files are spread over many directories, so that the client's prefetching saves few lookups."""

@@ -410,7 +410,8 @@ WriteBack::Outcome FileWrites::holdBack(const Write& write, const Attempt& attem
   const auto held = BufferView(*inode).hold(
       attempt.planned(), /*mayCreateObjects=*/mode == WriteBack::Mode::kBehind, io_.coherence,
       [&](HeldWrites& writes, const Layout& layout) {
-        return io_.writeBack.hold(inode, writes, layout, attempt.pieces, mode, attempt.session, received);
+        return io_.writeBack.hold(inode, writes, layout, attempt.pieces, mode, attempt.session,
+                                  received);
       });
   if (held.isFirstChange) io_.inodes.noteUnreported(inode);
   return held.outcome;

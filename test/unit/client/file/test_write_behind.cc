@@ -254,8 +254,8 @@ struct Process {
                         {{.stripeCount = 1, .chains = {ChainId{0}}, .exists = {true}}}};
     const MutexLock lock(innerState(*inode).mutex);
     REQUIRE(writeBack.hold(inode, innerState(*inode).held, layout, {&piece, 1},
-                           WriteBack::Mode::kGather,
-                           writeBack.session(0), received) == WriteBack::Outcome::kHeld);
+                           WriteBack::Mode::kGather, writeBack.session(0),
+                           received) == WriteBack::Outcome::kHeld);
     adopted += std::ranges::count(innerState(*inode).held, received, &HeldWrite::buffer);
     return received != nullptr;
   }
