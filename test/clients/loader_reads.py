@@ -1,13 +1,16 @@
 """loader_reads.py MOUNT...: counts the bytes on the loopback interface while loaders read through those cold mounts."""
 
 import itertools
+import math
 import os
 import subprocess
 import sys
 from pathlib import Path
 
 import numpy
+from raw import until
 
+from trainfs._layout import WINDOW_BYTES
 from trainfs._read_ahead import background
 from trainfs.torch import DataLoader, Sampler, ShardDataset, TokenDataset
 
@@ -15,10 +18,15 @@ MIB = 1 << 20
 WRITER, *READERS = map(Path, sys.argv[1:])
 FILES, FILE_BYTES = 8, int(os.environ["FILE_MIB"]) * MIB
 TOTAL = FILES * FILE_BYTES
+WINDOW = TOTAL // math.ceil(TOTAL / WINDOW_BYTES)  # A dataset's windows have equal sizes.
 
 
 def link_bytes():
     return int(Path("/proc/net/dev").read_text().partition("lo:")[2].split()[0])
+
+
+def cached_bytes(folder):
+    return sum(map(int, subprocess.check_output(["fincore", "-nbo", "RES", *folder.glob("*.bin")]).split()))
 
 
 def write_tokens(name):
@@ -49,7 +57,8 @@ def check_an_epoch_fetches_the_dataset_once():
 def check_small_samples_arrive_in_the_background():
     batches = iter(DataLoader(tokens(READERS[0], "small"), 256, collate_fn=len))
     next(batches)
-    background.wait(300)
+    background.wait(300)  # Its last steps can still be in flight.
+    until(lambda: cached_bytes(READERS[0] / "small") >= WINDOW - MIB, 60, "the window has arrived")
     begun = link_bytes()
     assert sum(itertools.islice(batches, 60)) == 60 * 256
     assert link_bytes() - begun < 4 * MIB, link_bytes() - begun
