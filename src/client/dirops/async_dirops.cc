@@ -162,7 +162,8 @@ std::optional<Time> AsyncDirops::unlink(Ticket ticket, BatchedChange change) {
   if (directory == nullptr) return std::nullopt;
   markUsed(*directory);
   const Time time = change.time = queue_.now(change.directory.birthMdt());
-  queue_.add(std::move(change));
+  // It may follow a rename that has just failed, and that the ledger does not have yet.
+  if (!queue_.addUnlessFailed(std::move(change), queue_.failures())) return std::nullopt;
   return time;
 }
 

@@ -426,9 +426,12 @@ BatchQueue::Batch BatchQueue::cancelDependents(uint16_t mdt) {
   lane.isFailing = true;
   Batch cancelled;
   if (lane.lost == lane.added) return cancelled;  // All of them fail anyway.
+  // The reply does not say which change has failed, so any rename or link of the batch may have.
+  bool mayLackName = std::ranges::any_of(lane.inFlight, &BatchedChange::publishes);
   for (Waiting& waiting : lane.waiting) {
     const BatchedChange& change = waiting.change;
-    if (!change.publishes() && (!change.unlinksFile() || cancelled.changes.empty())) continue;
+    if (!change.publishes() && !(change.unlinksFile() && mayLackName)) continue;
+    mayLackName = true;
     cancelled.changes.push_back(std::exchange(waiting.change, {.kind = Kind::kReturnHold}));
     cancelled.records.push_back(std::exchange(waiting.record, {}));
     lane.lastCancelled = lane.added;
