@@ -177,6 +177,13 @@ TEST_CASE("a file that is closed in the batch of its create costs no mark and no
                              .inode = inode,
                              .name = std::to_string(inode.value),
                              .writing = true});
+    if (inode.value % 3 == 0)
+      batch.changes.push_back({.kind = Kind::kRename,
+                               .directory = mdt.one,
+                               .inode = inode,
+                               .name = std::to_string(inode.value),
+                               .otherDirectory = mdt.one,
+                               .newName = "renamed" + std::to_string(inode.value)});
     if (inode.value % 2 == 0)
       batch.changes.push_back({.kind = Kind::kReport,
                                .inode = inode,
@@ -187,6 +194,31 @@ TEST_CASE("a file that is closed in the batch of its create costs no mark and no
   REQUIRE(apply(mdt.command(batch, mdt.holder), txn).error == 0);
   CHECK(txn.changes[static_cast<char>(Relation::kWriter)] == 0);
   CHECK(txn.changes[kReservationsPrefix.front()] == 1);
+}
+
+TEST_CASE("a file that is replaced in the batch of its create leaves no mark", "[mds]") {
+  HoldingMdt mdt(kLevelSmallFiles);
+  const InodeId first = nextInode(*mdt.view()), second{first.value + 1};
+  REQUIRE(mdt.hold(mdt.one, first, someLayouts(3)) == 0);
+  BatchOp batch;
+  for (const InodeId inode : {first, second}) {
+    batch.changes.push_back({.kind = Kind::kCreate,
+                             .directory = mdt.one,
+                             .inode = inode,
+                             .name = "draft",
+                             .writing = true});
+    batch.changes.push_back({.kind = Kind::kRename,
+                             .directory = mdt.one,
+                             .inode = inode,
+                             .name = "draft",
+                             .otherDirectory = mdt.one,
+                             .newName = "state",
+                             .replaced = inode == first ? kNoInode : first});
+  }
+  REQUIRE(mdt.error(batch, mdt.holder) == 0);
+  CHECK(writersOf(*mdt.view(), first).empty());
+  CHECK(writersOf(*mdt.view(), second) == std::vector{mdt.holder});
+  CHECK(problemsOf(*mdt.view()) == std::vector<std::string>{});
 }
 
 TEST_CASE("numbers that were reserved one by one stay usable after the upgrade", "[mds]") {

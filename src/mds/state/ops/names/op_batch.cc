@@ -127,7 +127,7 @@ class BatchRun {
   // These changes know of `numbers_` and `unstoredMarks_`, or read no such records.
   static bool ignoresDeferred(const BatchedChange& change) {
     return change.makesInode() || change.kind == Kind::kReport || change.kind == Kind::kRelease ||
-           change.kind == Kind::kSetAttr;
+           change.kind == Kind::kSetAttr || (change.publishes() && change.replaced == kNoInode);
   }
 
   void storeDeferred() {
