@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "client/cache/read_view.h"
+#include "client/dirops/async_dirops.h"
 #include "client/file/read_batch.h"
 #include "striping/layout.h"
 #include "striping/seek.h"
@@ -34,6 +35,12 @@ auto readFromOsts(DataClient& data, const DataSource::Request& read,
   });
 }
 
+// The last report of a closed file keeps its exclusive access while it waits in the queue.
+void hurryQueuedReport(MdsClient& mds, const InodePtr& inode) {
+  AsyncDirops* dirops = mds.asyncDirops();
+  if (dirops != nullptr && !inode->access->admitsShared()) dirops->hurry(inode->id);
+}
+
 Result<uint64_t> seekResult(uint64_t foundBytes, uint64_t sizeBytes, Sought sought) {
   if (foundBytes == sizeBytes && sought == Sought::kData) return Errno(ENXIO);
   return foundBytes;
@@ -48,6 +55,7 @@ void FileReads::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
 
 // The access lasts through the answer, so that no truncation comes before the data is delivered.
 Task<> FileReads::serveRead(Request read) {
+  hurryQueuedReport(io_.mds, read.inode);
   const Access access = co_await read.inode->access->shared(read.transfer.get());
   if (!access) co_return read.answer(Errno(EINTR));
   if (!attributes_.areValid(*read.inode)) {
@@ -174,6 +182,7 @@ void FileReads::seek(InodePtr inode, uint64_t offset, Sought sought, Answer<uint
 
 Task<> FileReads::serveSeek(InodePtr inode, uint64_t offset, Sought sought,
                             Answer<uint64_t> answer) {
+  hurryQueuedReport(io_.mds, inode);
   const Access access = co_await inode->access->shared();
   if (const auto taken = co_await attributes_.get(inode); !taken) co_return answer(taken.error());
   co_await io_.writeBack.flush(inode);
