@@ -84,14 +84,15 @@ Task<Result<ReadAhead::Parts>> readInSnapshot(CallPtr call, FileHandle handle,
     if (!parts) co_return isGone(parts.errnoOrZero()) ? Errno(EIO) : parts.error();
     if (isCurrent() && !LayoutView(*inode).isNewerThan(*layout)) co_return parts;
 
-    auto copy = copyOfParts(*parts);
+    // A shared buffer has the data already, and its batch needs the result there.
+    const bool isShared = request.transfer && request.transfer->isShared();
+    const auto copy = isShared ? nullptr : copyOfParts(*parts);
+    const iovec whole = copy ? iovec{copy->data(), copy->size()} : parts->front();
     if (request.transfer) request.transfer->rewind();
     status = co_await confirmPinAndLayout(client, inode);
     if (!status || LayoutView(*inode).isNewerThan(*layout)) continue;
-    co_return co_await awaitInsideCallback<Result<ReadAhead::Parts>>([copy](const auto& done) {
-      const iovec whole{copy->data(), copy->size()};
-      done(ReadAhead::Parts(&whole, 1));
-    });
+    co_return co_await awaitInsideCallback<Result<ReadAhead::Parts>>(
+        [copy, whole](const auto& done) { done(ReadAhead::Parts(&whole, 1)); });
   }
   co_return status.error();
 }

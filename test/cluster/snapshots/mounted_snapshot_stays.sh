@@ -12,6 +12,8 @@
 . "$ROOT/test/lib/harness/replication.sh"
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
+# shellcheck source=test/lib/harness/library.sh
+. "$ROOT/test/lib/harness/library.sh"
 cluster_without manager # The script runs the schedule by hand.
 short_form_without copies
 up_options=(--mdts 2)
@@ -71,11 +73,25 @@ echo "-- its data moves under a reader, and the source changes"
 lock_pages "$snap/warm"
 (while [ ! -e moved ]; do cmp original <(dd if="$snap/remote/file" bs=1M iflag=direct status=none); done) &
 reader=$!
+python3 - "$snap/remote/file" <<'END' &
+import os, sys
+from trainfs import SharedBuffer
+wanted, file = open("original", "rb").read(), os.open(sys.argv[1], os.O_RDONLY)
+buffer = SharedBuffer(len(wanted))
+while not os.path.exists("moved"):
+    buffer.memory[:] = bytes(len(wanted))
+    assert buffer.read(file, [(0, len(wanted), 0)]) == [len(wanted)] and bytes(buffer.memory) == wanted
+END
+shared_reader=$!
 at_exit=("touch $WORK/moved" "${at_exit[@]}")
+has_shared_reads() { (($(counter "$snap" shared_buffers.read_bytes) > 0)); }
+until_true 60 has_shared_reads
 for count in 2 1 3; do "$tfs" migrate -q -c $count -S 64K "$data/.snapshots/$pinned/"{warm,remote/file}; done
 echo changed | dd of="$data/remote/file" conv=notrunc status=none
 touch moved
 wait $reader
+wait $shared_reader
+expect 0 mount_detail "$snap" crashes
 reads=$(counter "$snap" request.read)
 cmp original "$snap/warm"
 expect "$reads" counter "$snap" request.read
