@@ -22,6 +22,7 @@ mkdir "$data/many"
 for name in granted secret; do install -m 640 /dev/stdin "$data/$name" <<<$name; done
 setfacl -m u:2001:r "$data/granted"
 install /bin/true "$data/program"
+head -c 1M /dev/urandom >"$data/shard"
 "$tfs" snapshot create "$data" v1 >/dev/null
 describe "$data/.snapshots/v1" >wanted
 cp "$ROOT/test/lib/workloads/warm_epoch.py" .
@@ -80,6 +81,17 @@ echo "-- the second epoch"
 both_epochs
 [[ $(requests) == *request.lookup* ]] || fail "no requests are counted"
 needs_no_client
+
+echo "-- the Python datasets do not ask about each large file"
+before=$(counter "$snap" request.other)
+PYTHONPATH=$ROOT/python python3 -B - "$snap/shard" <<'END'
+import sys
+from trainfs._storage import MountStorage
+storage = MountStorage()
+for _ in range(100):
+    assert storage.read_files(sys.argv[1:]) == storage.read_ranges([(storage.open(sys.argv[1]), 0, 1 << 20)])
+END
+(($(counter "$snap" request.other) - before < 10)) || fail "the datasets have sent an ioctl for each file"
 
 echo "-- restarts"
 grep -q '"kept_caches": *true' <("$tfs" client restart --json "$snap") || fail "the restart has dropped the caches"
