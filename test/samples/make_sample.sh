@@ -3,7 +3,8 @@
 # (default: build/). `upgraded` formats at level 0 and runs `tfs upgrade` last, so that the log ends with its work. Needs root.
 #
 # A sample is a minicluster directory with two MDTs and two OSTs, and `tree`, the output of list_tree.py.
-# Unless it is `upgraded`, it has write-behind and keys. They and their authority belong to the sample alone, and protect nothing.
+# Unless it is `upgraded`, it has write-behind, queued renames and keys.
+# The keys and their authority belong to the sample alone, and protect nothing.
 # Name an `upgraded` one levelN-upgraded-ENDING. From level 12 on, only those have the commands that count the totals.
 # Never replace a sample: it stands for the targets that users have. Add new ones for each feature level.
 ROOT=$(realpath "$(dirname "$0")/../..")
@@ -228,6 +229,7 @@ log_tree_steps() {
   "$tfs" mkdir -i 0 "$mnt/counted/remote/back/new"
   for name in deleted last; do "$tfs" snapshot create "$mnt/paged" $name; done
   "$tfs" snapshot delete "$mnt/paged" deleted
+  pin_snapshot # While the totals travel, because the crash must come before the next checkpoint.
   until_true 60 totals_match counted '"directories": ?4\b'
   wait $using
 }
@@ -264,6 +266,11 @@ crash_snapshot_mount() {
   kill -KILL "${pinning[@]}"
   umount -l "$WORK/pinned"
 }
+# Leaves an object record in the mark log of both OSTs. The next transaction of an index would take it over.
+log_small_replica() {
+  "$tfs" setstripe --copies 2 -c 1 "$mnt/small_replica"
+  echo logged | dd of="$mnt/small_replica" conv=notrunc,fsync status=none
+}
 has_same_checkpoint() { cmp -s "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"; }
 # While the hold lasts, a checkpoint has a range of reserved numbers, of which some are used.
 reserve_numbers() { python3 -c 'import sys, async_dirops; async_dirops.take_hold(sys.argv[1])' "$mnt/reserving"; }
@@ -295,7 +302,6 @@ python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
 if [ "$ending" = crashed ]; then
   [ -n "$upgraded" ] || start_idle_session
   [ -n "$upgraded" ] || log_tree_steps
-  [ -n "$upgraded" ] || pin_snapshot
   # The client dies with a file that it is writing and one that it has unlinked.
   exec 8>"$mnt/being_written" 9>"$mnt/unlinked"
   echo orphan >&9
@@ -311,6 +317,7 @@ if [ "$ending" = crashed ]; then
     "$tfs" migrate -q -W 1K -c 1 "$mnt/tree/first/wide" &
     until_true 60 is_being_moved
   fi
+  [ -n "$upgraded" ] || log_small_replica
 fi
 [ -z "$upgraded" ] || "$tfs" upgrade "$mnt"
 [ -z "$upgraded" ] || until_true 60 totals_match tree .

@@ -26,7 +26,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
-  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level15}-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level16}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)
@@ -112,6 +112,7 @@ has_its_contents() {
     expect target readlink "$mnt/held/queued/link"
     expect 751 stat -c %a "$mnt/held/queued"
     [ "$filled_at" -lt 16 ] || expect 0 stat -c %s "$mnt/held/folded"
+    [ "$filled_at" -lt 16 ] || expect logged cat "$mnt/small_replica"
   fi
   [ "$level" -lt 12 ] || until_true 60 totals_match tree . # tfs fsck checks their values.
   if [ "$filled_at" -ge 12 ]; then
@@ -120,6 +121,7 @@ has_its_contents() {
   fi
   [ "$filled_at" -lt 13 ] || has_bucket_files
   expect "write-behind=$((filled_at >= 11))" "$tfs" get_param write-behind "$mnt"
+  [ "$filled_at" -lt 16 ] || expect queued-renames=1 "$tfs" get_param queued-renames "$mnt"
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
 
