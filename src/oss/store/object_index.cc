@@ -117,14 +117,15 @@ void ObjectIndex::beginRun(uint64_t boot, bool olderCopy) {
   const auto applied = transaction.get(kLogKey);
   log_ = std::make_unique<MarkLog>(directory_ + "/marks",
                                    applied ? trainfs::Reader(*applied).get<uint64_t>() : 0);
-  // The last record cannot have the marks of a synced object, so a new verifier withdraws all that
-  // depended on it, and has the chains resync this OST. Earlier records can have such marks.
+  // A new verifier withdraws the promise of unsynced changes, and has the chains resync this OST.
+  // The marks of a synced object can be only in a log with values, and never in its last record.
   bool lostMarks = run.serving && !log_->damage().empty();
   if (lostMarks)
     spdlog::warn("{}; unsynced writes count as lost, and the replicas will be resynced",
                  log_->damage());
   const bool isRebuilt = transaction.get(kLostRecordsKey).has_value();
-  hasLostRecords_ = isRebuilt || (run.serving && log_->hasLostRecords() && !olderCopy);
+  const bool mayHaveValues = run.serving && transaction.get(kLoggedValuesKey).has_value();
+  hasLostRecords_ = isRebuilt || (mayHaveValues && log_->hasLostRecords() && !olderCopy);
   if (hasLostRecords_) transaction.put(kLostRecordsKey, "");
   bool kept = run.verifier != 0 && (!run.serving || inMemory) && !olderCopy && !lostMarks;
   verifier_ = kept ? run.verifier : randomNumber();
@@ -302,6 +303,12 @@ bool ObjectIndex::appendToLog(std::vector<Waiting>& batch) {
     const auto first = change.chunks.find(0);
     record.values[indexKey(change.object)] = encodeRecord(
         {change.record, first == change.chunks.end() ? std::vector<uint64_t>() : first->second});
+  }
+  // The first values are committed, with the key that tells a later start what the log can lose.
+  const std::string valuesKey(kLoggedValuesKey);
+  if (!record.values.empty() && !Reader(*this).get(valuesKey).ok()) {
+    batch.push_back({{.kind = IndexChange::Kind::kKeys, .addKeys = {valuesKey}}, [](int) {}});
+    return false;
   }
   hasLoggedRecords_ |= !record.values.empty();
   if (!log_->append(std::move(record))) return false;

@@ -119,12 +119,14 @@ TEST_CASE("a corrupt record of the log does not hide later ones") {
   flipByte(f.disk / "index/marks", kMarkRecordBytes + 16);
   f.reopen();
   CHECK(f.list() == Keys{"k2"});
-  CHECK(f.index->hasLostRecords());
 }
 
 TEST_CASE("an index starts with a damaged log, and has a new verifier if marks may be lost") {
   const bool stopsCleanly = GENERATE(false, true);
+  // Older releases know no lost records, so these need the key that feature level 16 brings.
+  const bool mayHaveValues = GENERATE(false, true);
   LoggingIndex f;
+  if (mayHaveValues) f.change({.addKeys = {"values"}});
   const std::string log = f.disk / "index/marks";
   f.add({"k1"});
   f.change({.addKeys = {"k2"}});
@@ -155,7 +157,7 @@ TEST_CASE("an index starts with a damaged log, and has a new verifier if marks m
     for (const off_t slot : {2, 3}) flipByte(log, (slot * off_t{kMarkRecordBytes}) + 16);
   }
   f.reopen();
-  CHECK(f.index->hasLostRecords() == (!stopsCleanly && !mayBeTorn));
+  CHECK(f.index->hasLostRecords() == (mayHaveValues && !stopsCleanly && !mayBeTorn));
   const uint64_t second = f.index->verifier();
   CHECK((second == first) == stopsCleanly);
   CHECK(f.index->lostUnsynced() == !stopsCleanly);
@@ -202,23 +204,31 @@ TEST_CASE("a stored record of the mark log, version 2, is read") {
   CHECK(record.values == LoggedValues{{"key", "value"}});
 }
 
-// A new replica, whose first sync may use the log.
+// A new replica, whose first sync may use the log. The first such sync of an OST is a commit.
 struct SyncedReplica : StoreFixture {
   explicit SyncedReplica(FeatureLevel level = kLevelSmallFiles) {
     index().setFeatureLevel(level);
-    REQUIRE(write(id, 0, data) == 0);
-    REQUIRE(wait(store().sync(id, ObjectStore::Urgency::kNowOfReplica)).ok());
+    create(objectNumber(9));
+    REQUIRE(wait(store().destroy(objectNumber(9))).ok());
+    commitsBefore = index().commits();
+    create(id);
+  }
+  void create(ObjectId object) {
+    REQUIRE(write(object, 0, data) == 0);
+    REQUIRE(wait(store().sync(object, ObjectStore::Urgency::kNowOfReplica)).ok());
   }
   std::string log() const { return path() + "/index/marks"; }
 
   const ObjectId id = objectNumber(1);
   const Bytes data = Bytes(2000, std::byte{1});
+  uint64_t commitsBefore = 0;
 };
 
 TEST_CASE("the first sync of a small replica needs no commit from feature level 16 on") {
   const FeatureLevel level = GENERATE(kLevelSmallFiles - 1, kLevelSmallFiles);
   SyncedReplica f(level);
-  CHECK(f.index().commits() == (level == kLevelSmallFiles ? 0 : 1));
+  CHECK(f.index().commits() - f.commitsBefore == (level == kLevelSmallFiles ? 0U : 1U));
+  CHECK(ObjectIndex::Reader(f.index()).get("values").ok() == (level == kLevelSmallFiles));
   CHECK(recordOf(f, f.id).sizeBytes == f.data.size());
   f.reboot();
   CHECK((f.read(f.id, 0, kBlockBytes, true).data == f.data));

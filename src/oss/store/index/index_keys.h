@@ -12,6 +12,8 @@ namespace trainfs::oss {
 // These are shorter than the key of any object.
 inline constexpr std::string_view kVersionKey = "format", kRunKey = "run", kLogKey = "log";
 inline constexpr std::string_view kLostRecordsKey = "lost";
+// The mark log may have records of objects. Only from kLevelSmallFiles on.
+inline constexpr std::string_view kLoggedValuesKey = "values";
 
 inline std::string startKey(uint16_t mdt) {
   const std::string key = "start";
