@@ -156,14 +156,14 @@ void AsyncDirops::holdMade(InodeId id, InodeId parent, const Entry& lender) {
   ++active_;
 }
 
-std::optional<Time> AsyncDirops::unlink(Ticket ticket, BatchedChange change) {
+std::optional<Time> AsyncDirops::unlink(Ticket ticket, uint64_t failures, BatchedChange change) {
   const std::lock_guard lock(mutex_);
   Directory* directory = heldBy(ticket, change.directory);
   if (directory == nullptr) return std::nullopt;
   markUsed(*directory);
   const Time time = change.time = queue_.now(change.directory.birthMdt());
   // It may follow a rename that has just failed, and that the ledger does not have yet.
-  if (!queue_.addUnlessFailed(std::move(change), queue_.failures())) return std::nullopt;
+  if (!queue_.addUnlessFailed(std::move(change), failures)) return std::nullopt;
   return time;
 }
 

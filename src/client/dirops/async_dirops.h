@@ -73,7 +73,8 @@ class AsyncDirops {
   };
   std::optional<Created> create(Ticket ticket, BatchedChange change,
                                 const std::function<bool(const Layout&)>& isUsable);
-  std::optional<Time> unlink(Ticket ticket, BatchedChange change);
+  // `failures` is that of the queue, from before the caller has read the entry.
+  std::optional<Time> unlink(Ticket ticket, uint64_t failures, BatchedChange change);
 
   std::optional<Time> rmdir(Ticket ticket, Ticket ofVictim, BatchedChange change);
   // What new attributes change, apart from times.

@@ -71,6 +71,7 @@ std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& ide
   BatchedChange change{.kind = candidate->kind, .directory = candidate->directory};
   const bool allKinds = change.needsWriteBehind() || client.key().hasPermissionsChecked();
   LocalChange local(client, dirops->ticketFor(change.directory, allKinds));
+  local.failures_ = dirops->queue().failures();
   // The kernel's lock on the directory no longer keeps an abandoned mutation apart from this one.
   if (local.ticket_ == 0 || !client.coherence().mayCache() ||
       client.abandonedChanges().anyMetadata())
@@ -154,7 +155,7 @@ std::optional<Outcome> LocalChange::run() {
   AsyncDirops& dirops = *client_.mds().asyncDirops();
   const auto time = change_.kind == ChangeKind::kRmdir
                         ? dirops.rmdir(ticket_, victimTicket_, change_)
-                        : dirops.unlink(ticket_, change_);
+                        : dirops.unlink(ticket_, failures_, change_);
   if (!time) return std::nullopt;
   return Outcome{.removed = change_.inode, .directories = {touchedDirectory(*time)}, .local = true};
 }

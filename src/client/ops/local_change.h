@@ -30,6 +30,7 @@ class LocalChange {
   Client& client_;
   uint64_t ticket_;
   uint64_t victimTicket_ = 0;  // of an rmdir
+  uint64_t failures_ = 0;      // of the queue
   Node directory_;
   BatchedChange change_;
 };

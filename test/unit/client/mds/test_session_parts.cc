@@ -2,6 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "client/base/idle_gate.h"
+#include "client/dirops/batch_queue.h"
 #include "client/mds/session/call_runner.h"
 #include "client/mds/session/mds_callback.h"
 
@@ -24,6 +25,11 @@ struct NotedEvents final : MdsEvents {
   std::vector<OpenFile> openAmong(const std::vector<InodeId>&) override { return {}; }
   std::vector<FileLock> heldLocks(uint16_t) override { return {}; }
 
+  void batchDiverged(const std::vector<BatchedChange>& changes, int) override {
+    for (const auto& change : changes) lostNames += change.name;
+  }
+
+  std::string lostNames;
   std::vector<uint64_t> mapVersions;
   Forgotten recall;
   BootClock::time_point trustedUntil;
@@ -266,6 +272,34 @@ TEST_CASE("a recall gets its reply only after the client has invalidated", "[cli
   REQUIRE(reply.poll(rig.io.waitScope));
   reply.wait(rig.io.waitScope);
   CHECK(rig.leases.reclaim());
+}
+
+TEST_CASE("a failed batch cancels later renames, and the unlinks that follow one", "[client]") {
+  using enum BatchedChange::Kind;
+  const auto change = [](BatchedChange::Kind kind, const char* name) {
+    return BatchedChange{.kind = kind, .directory = InodeId{2}, .inode = InodeId{7}, .name = name};
+  };
+  for (const auto failing : {kRename, kCreate}) {
+    MdsInbox inbox;
+    NotedEvents events;
+    BatchQueue queue(inbox, events, [](auto, auto) {});
+    queue.add(change(failing, "a"), BatchQueue::Pace::kAtOnce);
+    for (auto& send : inbox.take().functions) send();
+    const auto calls = inbox.take().calls;
+    REQUIRE(calls.size() == 1);
+    const uint64_t seen = queue.failures();
+    queue.add(change(kUnlink, "b"));
+    queue.add(change(kCreate, "c"));
+    queue.add(change(kRename, "d"));
+    queue.add(change(kUnlink, "e"));
+
+    calls.front()->fail(EIO);
+    CHECK(events.lostNames == (failing == kRename ? "abde" : "ade"));
+    CHECK(queue.mutations().size() == (failing == kRename ? 1 : 2));
+    CHECK_FALSE(queue.addUnlessFailed(change(kUnlink, "f"), seen));
+    CHECK(queue.addUnlessFailed(change(kUnlink, "f"), queue.failures()));
+    CHECK(queue.brokenInvariant().empty());
+  }
 }
 
 }  // namespace trainfs::session_parts_test
