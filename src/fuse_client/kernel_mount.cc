@@ -175,8 +175,9 @@ void KernelMount::serve(std::vector<RequestRecord> repeated) {
                          std::clamp(cpus / 2, kThreadsOfSmallNodes, kThreadsMax));
   }
   loop_ = std::make_unique<ReceiveLoop>(
-      session_, mount_.buffers(), mount_.client().files().writeBack().buffers(), mount_.journal(), threads, options_.spinMicroseconds,
-      std::move(repeated), [this] { mount_.interrupts().interrupted(); }, ended_);
+      session_, mount_.buffers(), mount_.client().files().writeBack().buffers(), mount_.journal(),
+      threads, options_.spinMicroseconds, std::move(repeated),
+      [this] { mount_.interrupts().interrupted(); }, ended_);
 }
 
 int KernelMount::device() const {
@@ -358,8 +359,8 @@ std::string KernelMount::describe() const {
   };
   add("read-ahead", fmt::format("{} KiB", options_.readaheadKib),
       "kernel default: ", features.whyNoReadahead);
-  add("directory entries in the kernel", "leased", options_.snapshot ? "leases " : "none: ",
-      features.whyNoNameLeases);
+  add("directory entries in the kernel", "leased",
+      options_.snapshot ? "leases " : "none: ", features.whyNoNameLeases);
   add("io_uring", fmt::format("yes, {} requests per CPU", features.uringQueueDepth),
       "no: ", features.whyNoUring);
   add("restartable", "yes", "no: ", features.whyNoRestart);

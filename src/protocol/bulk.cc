@@ -76,7 +76,8 @@ bool isChangeOrSync(BulkOp op) {
 std::string checkRequestExtent(BulkOp op, const BulkExtent& extent) {
   uint32_t known = kExtentMustExist;
   if (op == BulkOp::kRead) known |= kExtentVerify | kExtentHot;
-  if (op == BulkOp::kWrite) known |= kExtentKeepReserve | kExtentWantsSpace | kExtentSpaceGranted | kExtentDurable;
+  if (op == BulkOp::kWrite)
+    known |= kExtentKeepReserve | kExtentWantsSpace | kExtentSpaceGranted | kExtentDurable;
   if (op == BulkOp::kClone) known = kExtentSource;
   if (extent.flags & ~known) return "unknown flags " + number(extent.flags);
   switch (op) {

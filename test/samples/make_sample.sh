@@ -169,6 +169,7 @@ interrupt_resync() {
   "$tfs" setstripe --copies 2 -c 1 -i 0 "$mnt/resyncing"
   for file in "${files[@]}"; do echo old >"$file"; done
   sync "${files[@]}"
+  await_settled # Open objects are resynced first, without a cursor.
   minicluster stop ost1
   text 32768 >"$WORK/new"
   for file in "${files[@]}"; do cat "$WORK/new" >"$file"; done

@@ -313,9 +313,9 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   const bool isLater = std::tie(node.attributes.settings, node.attributes.ctime) >=
                        std::tie(before.settings, before.ctime);
   // The reply to an earlier request may lack a rename that this client has queued since.
-  const bool mayLackRename =
-      inode.renamedAt > askedAt && std::tie(node.attributes.ctime, node.attributes.links, node.lease) !=
-                                       std::tie(before.ctime, before.links, inode.lease);
+  const bool mayLackRename = inode.renamedAt > askedAt &&
+                             std::tie(node.attributes.ctime, node.attributes.links, node.lease) !=
+                                 std::tie(before.ctime, before.links, inode.lease);
   if (!inode.known || steppedBack || isLater) adopt(inode, node);
   if (before.settings == node.attributes.settings)
     inode.attributes.sizeBytes = std::max(before.sizeBytes, node.attributes.sizeBytes);

@@ -189,7 +189,8 @@ WriteBack::Outcome WriteBack::hold(const InodePtr& inode, HeldWrites& held, cons
   };
   const bool awaitsSync = expectsSync_ && segments.size() == 1 &&
                           segments.front().extent.lengthBytes <= kDurablePieceBytesMax;
-  const bool leavesAtOnce = isBehind && wasIdle && !awaitsSync && std::ranges::none_of(segments, fills);
+  const bool leavesAtOnce =
+      isBehind && wasIdle && !awaitsSync && std::ranges::none_of(segments, fills);
   for (Segment& segment : segments) {
     HeldWrite& write = segment.target != nullptr
                            ? *segment.target
@@ -244,8 +245,12 @@ void WriteBack::flushFor(const InodePtr& inode, const Waiter& waiter) {
 void WriteBack::send(const InodePtr& inode, Held write) {
   const ObjectExtent& extent = write->extent;
   const std::span data(heldMemoryAt(*write, extent.objectOffsetBytes), extent.lengthBytes);
-  std::vector<WritePiece> pieces{{.extent = extent, .data = data, .isGranted = write->isGranted, .isDurable = write->isDurable}};
-  if (expectsSync_ && !write->isDurable && data.size() <= kDurablePieceBytesMax) expectsSync_ = false;
+  std::vector<WritePiece> pieces{{.extent = extent,
+                                  .data = data,
+                                  .isGranted = write->isGranted,
+                                  .isDurable = write->isDurable}};
+  if (expectsSync_ && !write->isDurable && data.size() <= kDurablePieceBytesMax)
+    expectsSync_ = false;
   auto renewal =
       write->isGranted ? write->session->beginRenewal(pieces, write->chargedBytes) : nullptr;
   auto done = [this, inode, write, renewal](const Result<Verifiers>& verifiers) {

@@ -79,14 +79,15 @@ class RoutedDataClient final : public DataClient {
     plan.operation().unwanted = std::move(unwanted);
     plan.operation().misplaced = std::move(misplaced);
     for (const WritePiece& piece : pieces)
-      plan.add(piece.extent,
-               {.flags = (piece.keepReserve && level_ >= kLevelRelocation ? kExtentKeepReserve : 0) |
-                         (piece.isGranted ? kExtentSpaceGranted : 0) |
-                         (piece.isDurable ? kExtentDurable : 0) |
-                         (piece.spaceGrantBytes != nullptr ? kExtentWantsSpace : 0),
-                .data = const_cast<std::byte*>(piece.data.data()),
-                .spaceGrantBytes = piece.spaceGrantBytes},
-               piece.data.size());
+      plan.add(
+          piece.extent,
+          {.flags = (piece.keepReserve && level_ >= kLevelRelocation ? kExtentKeepReserve : 0) |
+                    (piece.isGranted ? kExtentSpaceGranted : 0) |
+                    (piece.isDurable ? kExtentDurable : 0) |
+                    (piece.spaceGrantBytes != nullptr ? kExtentWantsSpace : 0),
+           .data = const_cast<std::byte*>(piece.data.data()),
+           .spaceGrantBytes = piece.spaceGrantBytes},
+          piece.data.size());
     plan.submit();
   }
 

@@ -245,7 +245,8 @@ void mountAttribute(const RequestPtr& request, std::string_view name, size_t siz
   if (name == "uuid") return client.mds().uuid(tellAs(request, size, std::identity()));
   if (name == "layout") return defaultLayout(request, size);
   if (name == "mounted_by")
-    return listSnapshotMounts(client.mds(), request->inode(), tellAs(request, size, describeMounts));
+    return listSnapshotMounts(client.mds(), request->inode(),
+                              tellAs(request, size, describeMounts));
   if (name.starts_with("names.")) return names(request, name, size);
   if (name.starts_with(kRelay)) return relay(request, name.substr(kRelay.size()), size);
   request->error(ENODATA);

@@ -52,8 +52,8 @@ uint64_t ReceiveLoop::currentRequest() {
   return currentNumber;
 }
 
-ReceiveLoop::ReceiveLoop(fuse_session* session, BufferPool& buffers, WriteBuffers& writeBuffers, RequestJournal& journal,
-                         uint32_t threads, uint32_t spinMicroseconds,
+ReceiveLoop::ReceiveLoop(fuse_session* session, BufferPool& buffers, WriteBuffers& writeBuffers,
+                         RequestJournal& journal, uint32_t threads, uint32_t spinMicroseconds,
                          std::vector<RequestRecord> repeated, std::function<void()> interrupted,
                          std::function<void()> ended)
     : session_(session),

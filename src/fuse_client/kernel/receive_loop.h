@@ -35,9 +35,10 @@ class ReceiveLoop {
   // `ended` runs once, on one of the threads, when the kernel has let the mount go.
   // `interrupted`: a caller was hit by a signal while it waits.
   // `repeated`: requests that an earlier process has received.
-  ReceiveLoop(fuse_session* session, BufferPool& buffers, WriteBuffers& writeBuffers, RequestJournal& journal, uint32_t threads,
-              uint32_t spinMicroseconds, std::vector<RequestRecord> repeated,
-              std::function<void()> interrupted, std::function<void()> ended);
+  ReceiveLoop(fuse_session* session, BufferPool& buffers, WriteBuffers& writeBuffers,
+              RequestJournal& journal, uint32_t threads, uint32_t spinMicroseconds,
+              std::vector<RequestRecord> repeated, std::function<void()> interrupted,
+              std::function<void()> ended);
   ~ReceiveLoop();  // ends the threads; not during a pause
 
   // Requests stay in the kernel's queue until resume(). isPaused(): the last handler has returned.

@@ -38,7 +38,8 @@ std::string mountOptionHelp() {
          "  mount -t trainfs mds1:/trainfs/datasets /data -o ro,uring=auto,readahead_kb=16384\n"
          "  mount -t trainfs mds1:/trainfs/datasets/.snapshots/v3 /data -o snapshot\n"
          "  mount -t trainfs mds1@tcp:mds2@tcp:/trainfs /mnt/trainfs -o flock,user_xattr\n"
-         "  mds1:/trainfs /mnt/trainfs trainfs _netdev,nofail,bg,x-systemd.mount-timeout=infinity 0 0"
+         "  mds1:/trainfs /mnt/trainfs trainfs _netdev,nofail,bg,x-systemd.mount-timeout=infinity "
+         "0 0"
          "  (in /etc/fstab)\n";
 }
 

@@ -323,7 +323,8 @@ bool ObjectIndex::appendToLog(std::vector<Waiting>& batch) {
 // of the log, so synced objects leave the log with the next commit.
 bool ObjectIndex::dependsOnLog(const IndexChange& change) const {
   return hasLoggedRecords_ || change.isOfNoObject() || logged_.contains(change.object) ||
-         std::ranges::any_of(change.eraseKeys, [&](auto& key) { return log_->find(key).has_value(); });
+         std::ranges::any_of(change.eraseKeys,
+                             [&](auto& key) { return log_->find(key).has_value(); });
 }
 
 void ObjectIndex::applyLog(IndexTransaction& transaction, bool withValues) {

@@ -72,8 +72,8 @@ minicluster mount "$WORK/user" -o "key=$(make_key user --path /home --uid 1000 -
 is_queued "$WORK/user" "${alice[@]}" rsync -a source/ "$WORK/user/synced"
 equals_source "$b/home/synced"
 "${alice[@]}" mkdir "$WORK/user/cases"
-"${alice[@]}" python3 -m queued_renames coherence "$WORK/user/cases" "$b/home/cases"
-"${alice[@]}" python3 - "$WORK/user/cases" "$WORK/user/project" <<'PYTHON'
+"${alice[@]}" /usr/bin/python3 -m queued_renames coherence "$WORK/user/cases" "$b/home/cases"
+"${alice[@]}" /usr/bin/python3 - "$WORK/user/cases" "$WORK/user/project" <<'PYTHON'
 import os, sys
 from async_dirops import take_hold
 from queued_renames import error_of

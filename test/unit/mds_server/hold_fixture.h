@@ -8,6 +8,7 @@
 
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
+#include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/model/keys.h"
 
 namespace trainfs::mds::test::holds {
@@ -34,7 +35,10 @@ inline BatchedChange holdEnd() {
 struct Cluster {
   explicit Cluster(FeatureLevel level = kLevelAsyncDirops) {
     // The floor stays at 0, because the fixture's clients do not report a level.
-    change([&](Txn& txn) { txn.put(kFeatureLevelKey, encodeNumber(level)); });
+    change([&](Txn& txn) {
+      txn.put(kFeatureLevelKey, encodeNumber(level));
+      if (level >= kLevelScale) restartTotals(txn);
+    });
     REQUIRE(ost.registerOst() == 0);
     a.open();
     b.open();

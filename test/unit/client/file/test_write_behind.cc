@@ -92,7 +92,9 @@ TEST_CASE("small writes and their fsync are one request to the OST") {
     CHECK(f.requestsOfSync() == Names{"durable write", "report"});
     CHECK(f.error == 0);
   }
-  CHECK(f.read(0, 10) == "small file");
+  REQUIRE(f.data.objects.size() == 1);
+  CHECK(std::ranges::equal(f.data.objects.begin()->second,
+                           std::as_bytes(std::span(std::string_view("small file")))));
 }
 
 TEST_CASE("an fsync reports the error of its durable write") {
@@ -325,7 +327,8 @@ TEST_CASE("large writes at any offset keep their buffers, also for a successor")
     CHECK(first.hold(expected.size(), text) == (expected.size() != start));
     expected += text;
   }
-  CHECK(first.adopted >= 2);
+  // Just after an aligned MiB, nearly all of a write belongs into the buffer of the one before.
+  CHECK((start == 48 ? first.adopted == 0 : first.adopted >= 2));
 
   Process second(first.pass());
   Process& sender = GENERATE(false, true) ? second : first;
