@@ -70,6 +70,7 @@ LossLedger::Site& LossLedger::renew(InodeId id, Part part) {
   Site& site = at->second;
   if (site.isReported) site.logged = Logged::kNot;
   site.parts |= part;
+  if (part == kLink) mayHaveLostLinks_ = true;
   site.seconds = secondsSinceBoot();
   site.number = static_cast<uint32_t>(count_);
   site.location.source = std::min(site.location.source, LocationSource::kLastSeen);
@@ -185,6 +186,18 @@ bool LossLedger::refusesMoveOf(InodeId inode, bool isDirectory, CallingProcess c
     if (id == inode || site.location.source != LocationSource::kUnknown) tell(id, caller);
   }
   return refuses;
+}
+
+bool LossLedger::dropLostLink(InodeId file) {
+  const MutexLock lock(mutex_);
+  Site* site = find(file);
+  if (site == nullptr || (site->parts & kLink) == 0) return false;
+  site->parts &= ~kLink;
+  if (site->parts == 0)
+    erase(file);
+  else
+    record(file, *site);
+  return true;
 }
 
 // The report of that entry covers all that was in the inode.
@@ -342,6 +355,8 @@ void LossLedger::expire() {
   for (const auto& [id, site] : sites_)
     if (site.isSettled() && site.seconds < oldest) expired.push_back(id);
   for (const InodeId id : expired) erase(id);
+  mayHaveLostLinks_ = std::ranges::any_of(
+      sites_, [](const auto& each) { return (each.second.parts & kLink) != 0; });
   std::erase_if(refusedTargets_, [](const auto& each) {
     return secondsSinceBoot() - each.second.seconds > kFallbackSeconds;
   });
@@ -462,6 +477,7 @@ void LossLedger::inherit(const Witnesses& witnesses) {
     if (isNew) ++size_;
     Site& site = at->second;
     site.parts |= found->parts;
+    if ((site.parts & kLink) != 0) mayHaveLostLinks_ = true;
     if ((site.parts & kEntries) != 0) site.witnesses = witnesses;
     if (found->nameBytes != 0 || found->parts != kEntries) ++count_;
     if (found->nameBytes == 0) {

@@ -47,8 +47,8 @@ class LossLedger {
   // After one process has got a directory's error, the others get it for this long.
   static constexpr std::chrono::hours kWitnessTime{24};
 
-  // The values are part of LostChangeRecord.
-  enum Part : uint8_t { kData = 1, kAttributes = 2, kEntries = 4 };
+  // The values are part of LostChangeRecord. kLink: a further name of the inode.
+  enum Part : uint8_t { kData = 1, kAttributes = 2, kEntries = 4, kLink = 8 };
   // The processes that ran when a loss was noticed, in ascending order. May be null.
   using Witnesses = std::shared_ptr<const std::vector<int>>;
 
@@ -76,6 +76,9 @@ class LossLedger {
   // A rename or a hard link.
   bool refusesMoveOf(EntryName entry);
   bool refusesMoveOf(InodeId inode, bool isDirectory, CallingProcess caller);
+  // An unlink, or a rename that replaces the file. Its caller may count on a link that is lost.
+  bool refusesRemovalOf(InodeId file) { return dropLostLink(file); }
+  bool mayHaveLostLinks() const { return mayHaveLostLinks_; }
   // Before an unmount: describes the losses for which no call has failed. It uses no error up,
   // because the mount may be busy or have bind mounts. It repeats a loss for ten minutes.
   std::vector<std::string> listUnreported();
@@ -107,6 +110,7 @@ class LossLedger {
   // `directory`: the one that the change has made under this name, if any.
   void noteEntryChanged(EntryName entry, InodeId directory, uint64_t before);
   void noteEmptied(InodeId file);
+  void noteLinked(InodeId file) { dropLostLink(file); }
   void noteRemoved(InodeId inode);
   // Drops the losses that are older than kWitnessTime, and that all calls have reported.
   void expire();
@@ -167,6 +171,7 @@ class LossLedger {
   Entry* find(EntryName entry) REQUIRES(mutex_);
   Site& renew(InodeId id, Part part) REQUIRES(mutex_);
   void makeRoom() REQUIRES(mutex_);
+  bool dropLostLink(InodeId file) EXCLUDES(mutex_);
   bool tell(InodeId id, CallingProcess caller) REQUIRES(mutex_);
   void adopt(InodeId lost, InodeId made, const Site& parent) REQUIRES(mutex_);
   InodeId eraseEntry(Site& site, Entries::iterator entry) REQUIRES(mutex_);
@@ -181,7 +186,7 @@ class LossLedger {
   std::function<void()> listener_ = [] {}, repairListener_ = [] {};
   std::atomic<size_t> size_{0};
   std::atomic<uint64_t> count_{0};
-  std::atomic<bool> hasRefusedTargets_{false};
+  std::atomic<bool> hasRefusedTargets_{false}, mayHaveLostLinks_{false};
   mutable Mutex mutex_;
   std::map<InodeId, Site> sites_ GUARDED_BY(mutex_);
   // The entry of each inode that a lost change has made.

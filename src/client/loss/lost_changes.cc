@@ -35,6 +35,7 @@ void LostChanges::addBatch(const std::vector<BatchedChange>& changes) {
       InodeId made = change.makesInode() ? change.inode : kNoInode;
       if (change.kind == BatchedChange::Kind::kLink) made = LossLedger::kNewName;
       ledger_.addEntry({change.directory, change.name}, made, running);
+      if (change.kind == BatchedChange::Kind::kLink) ledger_.add(change.inode, LossLedger::kLink);
       if (change.kind == BatchedChange::Kind::kRename)
         ledger_.addEntry({change.otherDirectory, change.newName}, LossLedger::kNewName, running);
     } else if (change.isMutation()) {

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <cerrno>
+#include <optional>
 #include <utility>
 #include <variant>
 
@@ -29,6 +30,22 @@ Status checkFallback(CallContext& call, Matches matches) {
   return Errno(EIO);
 }
 
+// The name that the mutation takes from a file, if it may be the last after a lost link.
+std::optional<EntryName> nameAtRisk(const LossLedger& ledger, const Operation& op) {
+  if (!ledger.mayHaveLostLinks()) return std::nullopt;
+  if (const auto* unlink = std::get_if<UnlinkOp>(&op))
+    return EntryName{unlink->parent, unlink->name};
+  const auto* rename = std::get_if<RenameOp>(&op);
+  if (rename == nullptr || rename->exchange || rename->noReplace) return std::nullopt;
+  return EntryName{rename->newParent, rename->newName};
+}
+
+Status checkRemovalOf(CallContext& call, InodeId file) {
+  if (call.isKilled()) return Errno(EINTR);
+  if (call.client().inodes().lossLedger().refusesRemovalOf(file)) return Errno(EIO);
+  return Done{};
+}
+
 Status takeSyncErrors(CallContext& call, Inode& inode, const Losses::Mark& mark,
                       const std::vector<InodeName>& names) {
   LossLedger& ledger = call.client().inodes().lossLedger();
@@ -48,6 +65,7 @@ void noteRepairs(LossLedger& ledger, const Operation& operation, const Outcome& 
   const Footprint footprint = footprintOf(operation);
   for (const auto& entry : footprint.entries())
     ledger.noteEntryChanged({entry.directory, entry.name()}, made, before);
+  if (const auto* link = std::get_if<LinkOp>(&operation)) ledger.noteLinked(link->inode);
   // The reply to a rename does not say whether the replaced inode has other links.
   const bool isLinked = outcome.node && outcome.node->attributes.links != 0;
   if (!std::holds_alternative<RenameOp>(operation) && !isLinked)
@@ -72,6 +90,10 @@ Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories)
 Status checkMutation(CallContext& call, const Operation& op,
                      const std::vector<InodeId>& directories) {
   if (const Status whole = checkChangeIn(call, directories); !whole) return whole;
+  Inodes& inodes = call.client().inodes();
+  const auto name = nameAtRisk(inodes.lossLedger(), op);
+  if (const auto entry = name ? inodes.entries().find(*name) : std::nullopt)
+    if (const Status whole = checkRemovalOf(call, entry->target.inode); !whole) return whole;
   return checkFallback(call, [&](const LossLedger::RefusedTarget& target) {
     if (const auto* create = std::get_if<CreateOp>(&op))
       return create->parent == target.directory && create->name == target.name;
@@ -79,6 +101,17 @@ Status checkMutation(CallContext& call, const Operation& op,
     return target.wasLink && rename != nullptr && rename->newParent == target.directory &&
            rename->newName == target.name;
   });
+}
+
+Task<Status> checkRemoval(CallContext& call, const Operation& op) {
+  Client& client = call.client();
+  const auto name = nameAtRisk(client.inodes().lossLedger(), op);
+  if (!name) co_return Done{};
+  const auto found = co_await awaitCallback<Result<LookedUp>>([&](auto done) {
+    client.mds().lookup(name->directory, std::string(name->name), std::move(done));
+  });
+  if (!found) co_return found.errnoOrZero() == ENOENT ? Status(Done{}) : found.error();
+  co_return found->node ? checkRemovalOf(call, found->node->attributes.inode) : Status(Done{});
 }
 
 // A lock file that was lost may have protected the file. A plain open must not fail for that:

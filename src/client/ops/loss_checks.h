@@ -5,6 +5,7 @@
 #include <functional>
 #include <vector>
 
+#include "base/task.h"
 #include "client/ops/call_context.h"
 
 namespace trainfs::client::ops {
@@ -15,6 +16,9 @@ Status checkChangeIn(CallContext& call, const std::vector<InodeId>& directories)
 Status checkMutation(CallContext& call, const Operation& op,
                      const std::vector<InodeId>& directories);
 Status checkTruncation(CallContext& call, InodeId file);
+// For a mutation that goes to the MDS, after the queued changes: it removes no name of a file whose
+// link is lost. checkMutation() does the same for the names that the client has cached.
+Task<Status> checkRemoval(CallContext& call, const Operation& op);
 // The MDS refuses a rename too, for the losses of other clients.
 void noteRenameResult(CallContext& call, const RenameOp& op, Status result);
 // The end of an fsync, after the inode's queued changes. `synced` is its result so far.

@@ -71,6 +71,7 @@ Task<Result<Outcome>> sendAfterQueue(CallContext& call, Identity&& identity, Ope
     co_await awaitCallback(
         [&](auto done) { dirops->queue().afterInodes(directories, std::move(done)); });
   if (const Status whole = checkChangeIn(call, directories); !whole) co_return whole.error();
+  if (const Status whole = co_await checkRemoval(call, op); !whole) co_return whole.error();
   co_return co_await awaitCallback<Result<Outcome>>(
       [&](auto done) { mds.execute(std::move(identity), std::move(op), std::move(done)); });
 }

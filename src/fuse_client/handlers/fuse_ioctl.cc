@@ -23,12 +23,17 @@ namespace trainfs::client {
 
 namespace {
 
+// A snapshot mount is read-only anyway, and overlayfs would make its copies of the files immutable.
+uint32_t shownFlags(Request& request, const Attributes& attributes) {
+  return attributes.flags & ~(request.client().snapshot() != nullptr ? FS_IMMUTABLE_FL : 0);
+}
+
 void getFlags(fuse_req_t req, fuse_ino_t node, uint32_t shown) {
   auto request = Request::begin(req);
   auto inode = request->client().inodes().obtain(inodeOf(req, node));
   request->client().files().attributes().get(inode, [=](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
-    uint32_t flags = taken->attributes.flags & shown;
+    uint32_t flags = shownFlags(*request, taken->attributes) & shown;
     request->ioctlDone(std::as_bytes(std::span(&flags, 1)));
   });
 }
@@ -68,6 +73,7 @@ void getExtended(fuse_req_t req, fuse_ino_t node) {
   auto inode = request->client().inodes().obtain(inodeOf(req, node));
   request->client().files().attributes().get(inode, [request](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
+    taken->attributes.flags = shownFlags(*request, taken->attributes);
     auto extended = extendedOf(taken->attributes);
     request->ioctlDone(std::as_bytes(std::span(&extended, 1)));
   });

@@ -117,6 +117,20 @@ flock "$snap/small" flock -n "$data/.snapshots/v1/small" true
 fails_with "a snapshot is read-only" mount -o remount,rw "$snap"
 mount -o remount,readahead_kb=64 "$snap"
 
+if grep -qw overlay /proc/filesystems; then
+  echo "-- as the lower layer of overlayfs"
+  mkdir layers merged
+  mount -t tmpfs none layers
+  at_exit+=("umount -l $WORK/layers")
+  mkdir layers/{upper,work}
+  mount -t overlay none -o "lowerdir=$snap,upperdir=$WORK/layers/upper,workdir=$WORK/layers/work" merged
+  at_exit+=("! mountpoint -q $WORK/merged || umount $WORK/merged")
+  for line in 1 2; do echo $line | tee -a merged/granted "merged/many/new$line" >/dev/null; done
+  rm merged/many/1
+  expect $'granted\n1\n2' cat merged/granted
+  umount merged
+fi
+
 echo "-- tfs"
 expect "$("$tfs" getstripe -c "$data/.snapshots/v1/wide")" "$tfs" getstripe -c "$snap/wide"
 expect "$snap/deep/er/plain" "$tfs" fid2path "$snap" "$("$tfs" path2fid "$snap/deep/er/plain")"

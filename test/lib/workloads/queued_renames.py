@@ -13,6 +13,7 @@ from restarts import number
 from write_behind import MIB, begin, stopped
 
 AT_FDCWD, RENAME_NOREPLACE = -100, 1
+LINKED = "source/mail", "source/settings"
 ATTEMPTS = 20  # On a busy machine a hold can end early.
 
 
@@ -182,13 +183,16 @@ def queue_changes(mount, leader):
         os.link(top / "object.draft", top / "below/object")
         (top / "object.draft").unlink()
         (top / "synced").rename(top / "below/synced")
+        for each in "mail", "settings":
+            os.link(top / "source" / each, top / "below" / each)
 
     def stalled(name):
         top = Path(mount, name)
         wait_until_cached(top)
         take_hold(top)
         (top / "below").mkdir()
-        for each in "state", "synced":
+        (top / "source").mkdir()
+        for each in "state", "synced", "source/mail", "source/settings":
             (top / each).write_bytes(b"old")
             sync(top / each)
         os.kill(leader, signal.SIGSTOP)
@@ -216,7 +220,8 @@ def survive(mount, other, leader, victim):
         os.kill(client, signal.SIGKILL)
     os.kill(int(leader), signal.SIGCONT if victim == "client" else signal.SIGKILL)
     for top in other, mount:
-        assert contents(Path(top, name)) == {"state": b"new", "below/object": b"object", "below/synced": b"old"}
+        old = dict.fromkeys(["below/synced", "below/mail", "below/settings", *LINKED], b"old")
+        assert contents(Path(top, name)) == {"state": b"new", "below/object": b"object", **old}
         assert Path(top, name, "below/object").stat().st_nlink == 1
 
 
@@ -228,7 +233,11 @@ def is_lost(top):
     """Nothing was replaced, and each call that covers the changes says so once."""
     top = Path(top)
     assert error_of(sync, top / "state") == "EIO"
-    assert contents(top) == {"state": b"old", "synced": b"old"}
+    assert error_of((top / "source/mail").unlink) == "EIO"
+    assert error_of(publish, top / "source/settings", b"new") == "EIO"
+    (top / "source/settings.draft").unlink()
+    assert contents(top) == dict.fromkeys(["state", "synced", *LINKED], b"old")
+    (top / "source/mail").unlink()
     assert error_of(sync, top / "synced") == "EIO"
     assert error_of(sync, top / "below") == "EIO"
     assert error_of(top.rename, top.with_name("published")) == "EIO"

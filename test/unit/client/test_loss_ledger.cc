@@ -34,6 +34,20 @@ TEST_CASE_METHOD(LostRank, "no process uses up another's error in a directory", 
   CHECK(ledger.refusesMoveOf(kStep, true, kJob));
 }
 
+TEST_CASE("a lost link fails one removal of its file, whoever else has had an error", "[client]") {
+  LossLedger ledger{nullptr};
+  for (const InodeId file : {kShard, kNew}) ledger.add(file, LossLedger::kLink);
+  CHECK(ledger.refusesSyncOf(kShard, kLogger));
+  ledger.expire();
+  CHECK(ledger.mayHaveLostLinks());
+  CHECK(!ledger.refusesMoveOf(kShard, false, kJob));
+  CHECK(ledger.refusesRemovalOf(kShard));
+  CHECK(!ledger.refusesRemovalOf(kShard));
+  ledger.noteLinked(kNew);
+  CHECK(!ledger.refusesRemovalOf(kNew));
+  CHECK(ledger.isEmpty());
+}
+
 TEST_CASE_METHOD(LostRank, "a command with its own group counts for its session", "[client]") {
   CHECK(ledger.refusesChangeIn(kStep, kLogger));
   CHECK(ledger.refusesChangeIn(kStep, {902, 902, 300}));
