@@ -8,8 +8,8 @@ import sys
 from pathlib import Path
 
 import numpy
-from raw import until
 
+from raw import until
 from trainfs._layout import WINDOW_BYTES
 from trainfs._read_ahead import background
 from trainfs.torch import DataLoader, Sampler, ShardDataset, TokenDataset

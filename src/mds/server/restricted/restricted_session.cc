@@ -299,7 +299,7 @@ kj::Promise<void> RestrictedSession::pinSnapshot(PinSnapshotContext context) {
 
 kj::Promise<void> RestrictedSession::snapshotMounts(SnapshotMountsContext context) {
   const InodeId inode{context.getParams().getInode()};
-  return checkRead({"snapshotMounts", inode, reachable(inode), setError(context)});
+  return checkRead({"snapshotMounts", inode, mayEnter(inode), setError(context)});
 }
 
 kj::Promise<void> RestrictedSession::getxattr(GetxattrContext context) {
