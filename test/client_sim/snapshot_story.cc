@@ -185,7 +185,10 @@ void SnapshotStory::run() {
   for (uint64_t rounds = 2 + below(10); rounds != 0; --rounds) {
     sleepFor(upTo(kClientTerm));
     if (chance(40)) inject();
-    if (!isDeleted && (isDeleted = beginDeletion())) finishDeletion();
+    if (!isDeleted && beginDeletion()) {
+      isDeleted = true;
+      finishDeletion();
+    }
   }
   isOver_ = true;
   waitUntil("the readers of a snapshot", [this] { return tasks_ == 0; });

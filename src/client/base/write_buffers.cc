@@ -94,7 +94,7 @@ bool WriteBuffers::add() {
 }
 
 WriteBuffers::Buffer WriteBuffers::lend(size_t index) {
-  const Buffer owner(nullptr, Return{shared_from_this(), free_[index]});
+  Buffer owner(nullptr, Return{shared_from_this(), free_[index]});
   free_.erase(free_.begin() + static_cast<ptrdiff_t>(index));
   trimmed_ = std::min(trimmed_, free_.size());
   idle_ = std::min(idle_, free_.size());

@@ -19,7 +19,7 @@ class Doorbell {
   // One call at a time. Resolves at the next ring, and possibly for an earlier one.
   kj::Promise<void> wait() { return observer_.whenBecomesReadable(); }
   // Any thread. The counter is never read: each write is an edge for epoll.
-  void ring() { KJ_SYSCALL(eventfd_write(event_, 1)); }
+  void ring() { KJ_SYSCALL(eventfd_write(event_, 1)); }  // NOLINT(bugprone-*): the macro has an if
 
  private:
   static kj::AutoCloseFd makeEvent() {

@@ -14,6 +14,7 @@ heat=default
 heat-hour-ms=3600000
 move-rate=100M
 qos-threshold-rr=default
+queued-renames=0
 rebalance-threshold=10
 rebuild-after=10m
 rebuild-rate=200M

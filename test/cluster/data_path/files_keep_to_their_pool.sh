@@ -2,6 +2,7 @@
 # refused to setstripe, and none to files that ask for it later.
 . "$ROOT/test/cluster/lib.sh"
 cluster_without copies layout keys # It reads the one OST of a file from getstripe, and checks the rule for root without keys.
+cluster_without write-behind # A held directory uses the layouts of its grant for up to 5 s after a change of the pool.
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 up_options=(--mdts 2)

@@ -165,7 +165,7 @@ sync_options() {
   is_synchronous restarted
   local before
   before=$(counter "$mnt" ost.sync)
-  echo data >"$mnt/file"
+  dd if=/dev/zero of="$mnt/file" bs=512K count=1 status=none # A smaller write would take its sync along.
   (($(counter "$mnt" ost.sync) > before)) || fail "the write was not synced"
   mount -o remount,async "$mnt"
   queue_files "$mnt/job"

@@ -39,7 +39,8 @@ def queue_changes(log):
     os.close(os.open("locked/lock", os.O_CREAT | os.O_EXCL | os.O_WRONLY))
     os.unlink("replaced/name")
     Path("replaced/name").write_bytes(b"")
-    for data in b"1" * 4096, b"2" * 8192:  # The second write waits for the first on the client.
+    # The first write is too large to wait for an fsync. The second waits for the first on the client.
+    for data in b"1" * (512 << 10), b"2" * 8192:
         os.pwrite(log, data, 0)
 
 

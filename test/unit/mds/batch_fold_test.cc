@@ -142,7 +142,7 @@ TEST_CASE("batches leave the same records, totals, quotas and changelog at each 
     const auto requireSame = [&] {
       const InodeId end = nextInode(*before.view());
       REQUIRE(folding.comparable(end) == before.comparable(end));
-      REQUIRE(problemsOf(*folding.view()) == std::vector<std::string>{});
+      REQUIRE(problemsOf(*folding.view()).empty());
     };
     for (int round = 0; round < 15; ++round) {
       const InodeId held = random.chance(50) ? before.one : before.other;
@@ -218,7 +218,7 @@ TEST_CASE("a file that is replaced in the batch of its create leaves no mark", "
   REQUIRE(mdt.error(batch, mdt.holder) == 0);
   CHECK(writersOf(*mdt.view(), first).empty());
   CHECK(writersOf(*mdt.view(), second) == std::vector{mdt.holder});
-  CHECK(problemsOf(*mdt.view()) == std::vector<std::string>{});
+  CHECK(problemsOf(*mdt.view()).empty());
 }
 
 TEST_CASE("numbers that were reserved one by one stay usable after the upgrade", "[mds]") {

@@ -65,7 +65,7 @@ TEST_CASE("a batch renames, replaces and links files, and runs only once") {
                             nameOf(Kind::kUnlinkExtra, kRootInode, files.draft(), "good")};
   for (int round = 0; round < 2; ++round) {
     REQUIRE(files.send(files.a, 2, changes).getError() == 0);
-    CHECK(files.problems() == Names{});
+    CHECK(files.problems().empty());
     files.fixture.restart();
     files.a.resume({});
     files.b.resume({});

@@ -34,6 +34,7 @@ constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
                                     {kHeatHour, ValueUnit::kNone, kHeatHourDefault},
                                     {kMoveRate, ValueUnit::kMebibytes, kMoveRateDefault},
                                     {kQosThreshold, ValueUnit::kNone, std::nullopt},
+                                    {kQueuedRenames, ValueUnit::kNone, 0},
                                     {kRebalanceThreshold, ValueUnit::kNone,
                                      kRebalanceThresholdDefault},
                                     {kRebuildAfter, ValueUnit::kSeconds, kRebuildAfterDefault},
@@ -41,8 +42,7 @@ constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
                                     {kReservedPort, ValueUnit::kNone, 1},
                                     {kScrubInterval, ValueUnit::kSeconds, kScrubIntervalDefault},
                                     {kScrubRate, ValueUnit::kMebibytes, kScrubRateDefault},
-                                    {kWriteBehind, ValueUnit::kNone, 0},
-                                    {kQueuedRenames, ValueUnit::kNone, 0}};
+                                    {kWriteBehind, ValueUnit::kNone, 0}};
 static_assert(std::size(kForms) == std::size(kParameterKinds));
 
 bool hasSlash(const std::string& word) {
