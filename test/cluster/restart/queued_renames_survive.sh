@@ -45,7 +45,7 @@
     small_osts 512 0
     start_cluster 1 "$mnt"
     until_true 60 caching "$mnt"
-    python3 -m queued_renames refused "$mnt" "$cluster/ost0" "$(minicluster pid ost0)"
+    python3 -m queued_renames refused "$mnt" "$cluster/ost0"
   }
   check() {
     up_options=(--queued-renames)

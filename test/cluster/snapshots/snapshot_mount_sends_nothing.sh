@@ -67,7 +67,7 @@ runs_with_frozen_client() {
 # Without the requests for pages, and those that ask for the counters.
 requests() {
   getfattr --only-values -n system.trainfs.stats "$snap" 2>/dev/null |
-    awk '$2 ~ /^request\./ && $2 !~ /\.(read|readdir|readdirplus|getxattr|other)$/ && $3 > 0 {print $2, $3}'
+    awk '$2 ~ /^request\./ && $2 !~ /\.(read|readlink|readdir|readdirplus|getxattr|other)$/ && $3 > 0 {print $2, $3}'
 }
 # The kernel may reclaim a page at any time, so not every epoch runs without a request.
 needs_no_client() {

@@ -19,7 +19,7 @@ check() { # COPIES
   mount_options=root_quota
   start_cluster "$1" "${mounts[@]}"
   until_true 60 caching "$WORK/a"
-  [ "$1" = 3 ] || python3 -m write_behind refused "$WORK/a" "$cluster/ost0" "$(minicluster pid ost0)"
+  [ "$1" = 3 ] || python3 -m write_behind refused "$WORK/a" "$cluster/ost0"
 
   mkdir "$WORK/a/limited"
   "$tfs" project -p 7 -s "$WORK/a/limited"

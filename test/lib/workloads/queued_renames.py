@@ -10,7 +10,7 @@ from pathlib import Path
 
 from async_dirops import requests, status, sync, take_hold, wait_until_cached
 from restarts import number
-from write_behind import MIB, begin, stopped
+from write_behind import write_to_full_ost
 
 AT_FDCWD, RENAME_NOREPLACE = -100, 1
 LINKED = "source/mail", "source/settings"
@@ -150,18 +150,12 @@ def absent_names(a, b):
     assert (here / "late").exists()
 
 
-def refused(a, ost, pid):
+def refused(a, ost):
     """A write that its OST refuses does not let the rename replace a good file."""
     top = Path(a, "refused")
     top.mkdir()
     (top / "good").write_bytes(b"good")
-    draft = begin(f"{top}/draft")
-    with open(f"{ost}/filler", "wb", buffering=0) as filler:
-        while error_of(filler.write, bytes(MIB)) is None:
-            pass
-    take_hold_without_data(top)
-    with stopped(pid):
-        os.write(draft, bytes(8192))
+    (draft,) = write_to_full_ost(ost, [f"{top}/draft"], lambda: take_hold_without_data(top))
     assert error_of(os.replace, top / "draft", top / "good") == "EIO"
     assert error_of(os.close, draft) == "ENOSPC"
     os.unlink(f"{ost}/filler")

@@ -241,15 +241,31 @@ def fill(expected_error, *mounts):
         os.unlink(path)
 
 
-def refused(a, ost, pid):
-    """Another program takes the space that was granted."""
-    synced, closed = begin(f"{a}/synced"), begin(f"{a}/closed")
-    with open(f"{ost}/filler", "wb", buffering=0) as filler:
-        while error_of(filler.write, bytes(MIB)) == 0:
-            pass
-    with stopped(pid):
-        for file in synced, closed:
-            os.write(file, bytes(8192))
+def write_to_full_ost(ost, paths, before_write=lambda: None):
+    """Returns files with a buffered write whose space another program has taken. A grant can expire while it does."""
+    room = os.statvfs(ost)
+    first_bytes = room.f_bavail * room.f_frsize - 96 * MIB
+    with open(f"{ost}/filler", "wb") as filler:
+        os.posix_fallocate(filler.fileno(), 0, first_bytes)
+    for _ in range(10):
+        files = [begin(path) for path in paths]
+        with open(f"{ost}/filler", "ab", buffering=0) as filler:
+            while error_of(filler.write, bytes(MIB)) == 0:
+                pass
+        before_write()
+        with contextlib.suppress(OSError):
+            if all(os.write(file, bytes(8192)) == 8192 for file in files):
+                return files
+        for file, path in zip(files, paths, strict=True):
+            error_of(os.close, file)
+            os.unlink(path)
+        os.truncate(f"{ost}/filler", first_bytes)
+        until(lambda: error_of(begin, f"{paths[0]}.probe") == 0, "the OST takes writes again")
+    sys.exit("the writes were not buffered")
+
+
+def refused(a, ost):
+    synced, closed = write_to_full_ost(ost, [f"{a}/synced", f"{a}/closed"])
     assert error_of(os.fsync, synced) == errno.ENOSPC
     assert error_of(os.close, closed) == errno.ENOSPC
     os.unlink(f"{ost}/filler")

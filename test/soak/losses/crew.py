@@ -8,11 +8,12 @@ import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from os.path import basename
 from types import ModuleType
 from typing import Any
 
 from ..actions import Event
-from ..base import TIMEOUT_SECONDS, Failure, execute, wait_until_none
+from ..base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, wait_until_none
 from ..clients import JOB_MOUNT, RIVAL_MOUNT
 from . import job, journal, oracle, visits
 from .job import LAST_CHECKPOINT, Order
@@ -97,7 +98,8 @@ class Member:
         made = {call.path for call in calls if call.verb in oracle.CREATIONS}
         problems = [f"no call has created {path}" for path in found.keys() - made]
         problems += [f"{lost} is lost without an eviction" for lost in losses if lost.began > eviction.noticed]
-        problems += [f"{lost} is lost, but is never queued" for lost in losses if lost.verb in ("rename", "link")]
+        waited = [lost for lost in losses if lost.verb == "rename" and not oracle.moves_file(lost)]
+        problems += [f"{lost} is lost, but is never queued" for lost in waited]
         problems += [f"{call} has failed with {call.error}" for call in calls if not _is_excused(call, found, eviction)]
         problems += oracle.silent_successes(calls, losses, found, eviction.done)
         if problems:
@@ -155,4 +157,13 @@ class Crew:
         wait_until_none(problem)
 
     def remove(self) -> None:
-        execute("rm", "-r", *(self.run.dir / JOB_MOUNT / top for top in self.tops))
+        """The removal of a file whose link is lost fails once."""
+        tops = [self.run.dir / JOB_MOUNT / top for top in self.tops]
+        try:
+            execute("rm", "-r", *tops)
+        except CommandFailed:
+            linked = {basename(call.value) for each in self.members for call in each.calls() if call.verb == "link"}
+            left = set(execute("find", *tops, "!", "-type", "d", "-printf", "%f\n", statuses=(0, 1)).split())
+            if not left or left - linked:
+                raise
+            execute("rm", "-rf", *tops)

@@ -49,6 +49,11 @@ def is_at_or_below(path: str, top: str) -> bool:
     return f"{path}/".startswith(f"{top}/")
 
 
+def moves_file(call: Call) -> bool:
+    """Only these renames and links can be queued."""
+    return call.verb == "link" or (call.verb == "rename" and basename(call.path).startswith("file"))
+
+
 def lost_changes(calls: list[Call], found: Found) -> list[Call]:
     """The successful calls without effect. A lost creation stands for all changes in and below its inode."""
     ours = {path: entry for path, entry in found.items() if entry["chmod"] != RIVAL_MODE}
@@ -109,8 +114,7 @@ def silent_successes(calls: list[Call], losses: list[Call], found: Found, evicte
             # A change that has joined the same queue is lost with it. That can leave no trace: a create and its unlink.
             has_effect = call.number not in lost_numbers and call.path in found and call.verb != "unlink"
             # So is the rename or link of a file, but that has first waited for the file's writes.
-            is_queued = basename(call.value if call.verb == "link" else call.path).startswith("file")
-            queued_rows = {"change", "rename"} if is_queued and lost.verb != "write" else {"change"}
+            queued_rows = {"change", "rename"} if moves_file(call) and lost.verb != "write" else {"change"}
             if covered <= queued_rows and not has_effect and call.began < evicted:
                 continue
             if not told or covered & {"rename", "fsync"} - told:
