@@ -104,14 +104,22 @@ def visible(a, b):
 def crash_with_large_writes(a, b, osts, restarter):
     """The client keeps the buffers in which these arrive. They start neither at a page nor at a MiB."""
     file = begin(f"{a}/large")
-    data = os.urandom(6 * MIB + 1000)
+    data = os.urandom(3 * MIB + 1000)
     # Each FUSE thread receives into a write buffer after its first such write.
-    for _ in range(3):
-        assert os.pwrite(file, bytes(len(data)), 3) == len(data)
-    os.fsync(file)
-    with stopped(osts):
-        assert os.pwrite(file, data, 3) == len(data)
-        restarter.crash(a)
+    for _ in range(20):
+        for _ in range(6):
+            assert os.pwrite(file, bytes(len(data)), 3) == len(data)
+        os.fsync(file)
+        writer = threading.Thread(target=os.pwrite, args=(file, data, 3))
+        with stopped(osts):
+            writer.start()
+            writer.join(2)  # It waits for the OSTs if too little of the space grant is left.
+            if not writer.is_alive():
+                restarter.crash(a)
+                break
+        writer.join()
+    else:
+        sys.exit("the large write was not buffered")
     assert read(f"{b}/large") == b"old" + data
     os.fsync(file)
     os.close(file)
