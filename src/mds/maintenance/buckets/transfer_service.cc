@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "mds/base/system.h"
+#include "mds/cluster/services/mdt_table.h"
 #include "mds/cluster/services/own_commands.h"
 #include "mds/cluster/services/reaper.h"
 #include "mds/coordination/leases/lease_service.h"
