@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "lib/cpp/disk_recorder.h"
+#include "oss/chain/marks.h"
 #include "store_fixture.h"
 #include "trainfs/base/codec.h"
 
@@ -266,6 +267,29 @@ TEST_CASE("a replica whose logged record is corrupt keeps its data, but must be 
   CHECK(f.index().lostUnsynced());
   CHECK((f.read(f.id, 0, kBlockBytes).data == f.data));
   CHECK_FALSE(f.wait(f.store().unproven(f.id)).blocks.empty());
+}
+
+// A member may have the only copy, and the resync finds a replica only by its marks.
+TEST_CASE("a corrupt last slot of the log loses neither marks nor data of a synced replica") {
+  const FeatureLevel level = GENERATE(kLevelSmallFiles - 1, kLevelSmallFiles);
+  const bool logsRecords = level == kLevelSmallFiles;
+  const ChainId chain{kSingleOstChains};
+  const ObjectId object = objectNumber(2);
+  SyncedReplica f(level);
+  REQUIRE(f.wait(ChainMarks(f.reactor(), f.index()).open(chain, object)).ok());
+  f.create(object);
+  // The fixture's record, the marks and this object's record; or only the marks.
+  const off_t lastSlot = logsRecords ? 3 : 1;
+  flipByte(f.log(), (lastSlot * off_t{kMarkRecordBytes}) + 16);
+  f.reopen();
+  CHECK(f.index().lostUnsynced());
+  CHECK_FALSE(f.index().hasLostRecords());
+  CHECK(ObjectIndex::Reader(f.index()).find(object).ok() == !logsRecords);
+  for (const Mark mark : {Mark::kObject, Mark::kOpen}) {
+    const auto found = ChainMarks(f.reactor(), f.index()).has(mark, chain, object);
+    CHECK((found.ok() && *found));
+  }
+  CHECK((f.read(object, 0, kBlockBytes).data == f.data));
 }
 
 TEST_CASE("changes that may wait share the next commit, and do not delay the log") {
