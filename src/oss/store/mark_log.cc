@@ -73,11 +73,12 @@ std::string MarkLog::load() {
   std::string content;
   hasLostRecords_ = true;
   if (auto wrong = readSmallFile(path_, kMarkLogBytes, content); !wrong.empty()) return wrong;
-  std::bitset<kMarkRecords> corrupt;
+  std::bitset<kMarkRecords> valid, corrupt;
   uint64_t found = 0;
   for (size_t at = 0; at < content.size(); at += kMarkRecordBytes) {
     const auto slot = std::string_view(content).substr(at, kMarkRecordBytes);
     auto record = decodeMarkRecord(slot);
+    valid[at / kMarkRecordBytes] = record.has_value();
     if (!record && slot.find_first_not_of('\0') != std::string_view::npos)
       corrupt.set(at / kMarkRecordBytes);
     if (!record || record->number <= applied_) continue;
@@ -85,9 +86,12 @@ std::string MarkLog::load() {
     add(*std::move(record));
     ++found;
   }
-  // A crash can tear only the slot after the last record.
-  hasLostRecords_ = content.size() != kMarkLogBytes || found != last_ - applied_ ||
-                    (corrupt[(last_ + 1) % kMarkRecords] && corrupt[(last_ + 2) % kMarkRecords]);
+  hasLostRecords_ = content.size() != kMarkLogBytes || found != last_ - applied_;
+  // A crash can tear only the slot after the last record. A later corrupt slot may have had a
+  // record too, unless an older record comes before it. Zeros prove nothing: damage can leave them.
+  for (uint64_t number = last_ + 1;
+       number - applied_ <= kMarkRecords && !valid[number % kMarkRecords]; ++number)
+    if (number > last_ + 1 && corrupt[number % kMarkRecords]) hasLostRecords_ = true;
   return !hasLostRecords_ && corrupt.none() ? "" : path_ + ": some records are torn or corrupt";
 }
 

@@ -157,6 +157,11 @@ TEST_CASE("an index starts with a damaged log, and has a new verifier if marks m
   SECTION("corrupt in two slots") {
     for (const off_t slot : {2, 3}) flipByte(log, (slot * off_t{kMarkRecordBytes}) + 16);
   }
+  SECTION("zeros in place of two records, and then a corrupt slot") {
+    std::filesystem::resize_file(log, 2 * kMarkRecordBytes);
+    std::filesystem::resize_file(log, kMarkRecords * kMarkRecordBytes);
+    flipByte(log, (4 * kMarkRecordBytes) + 16);
+  }
   f.reopen();
   CHECK(f.index->hasLostRecords() == (mayHaveValues && !stopsCleanly && !mayBeTorn));
   const uint64_t second = f.index->verifier();
@@ -168,6 +173,15 @@ TEST_CASE("an index starts with a damaged log, and has a new verifier if marks m
   f.add({"k4"});
   f.reopen();
   CHECK(f.list("k4") == Keys{"k4"});
+}
+
+TEST_CASE("a corrupt slot behind an older record of the log has lost nothing") {
+  LoggingIndex f;
+  f.change({.addKeys = {"values"}});
+  for (size_t i = 0; i < kMarkRecords + 10; ++i) f.add({"k" + std::to_string(i)});
+  flipByte(f.disk / "index/marks", (100 * kMarkRecordBytes) + 16);
+  f.reopen();
+  CHECK_FALSE(f.index->hasLostRecords());
 }
 
 TEST_CASE("logged keys survive a power cut") {
