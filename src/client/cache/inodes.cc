@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 #include <tuple>
+#include <utility>
 
 #include "striping/layout.h"
 #include "striping/size_rule.h"
@@ -62,6 +63,21 @@ void takeNewerLayout(InodeState& inode, const Node& node) REQUIRES(inode.mutex) 
     inode.unsynced.dropObjects();
   }
   inode.layout = withExisting(node.layout, inode.unreported.exists);
+}
+
+// Any recall of a whole directory counts, because it may have been the inode's.
+bool isRecalledSince(const InodeState& inode, Instant directoriesRecalledAt, Instant askedAt)
+    REQUIRES(inode.mutex) {
+  return std::max(inode.recalledAt, directoriesRecalledAt) > askedAt;
+}
+
+// True if it had one. The caller must then report the inode as unkept, without the mutex.
+bool dropDelegationOf(InodeState& inode, Delegations& delegations) REQUIRES(inode.mutex) {
+  if (!inode.isLent()) return false;
+  // A recall of the directory will no longer find it, even if a later reply had the delegation.
+  inode.kept = false;
+  delegations.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
+  return true;
 }
 
 }  // namespace
@@ -320,14 +336,11 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   if (before.settings == node.attributes.settings)
     inode.attributes.sizeBytes = std::max(before.sizeBytes, node.attributes.sizeBytes);
   keepLaterSize(inode, before, askedAt);
-  bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
+  bool recalled = isRecalledSince(inode, directoriesRecalledAt_, askedAt);
   recalled |= steppedBack || mayLackRename;
   if (recalled) inode.known = inode.kept = false;
   Taken taken{inode.present(), !recalled && !inode.overtaken(), inode.changedAt};
-  bool unkept = (recalled || node.lease == kNoInode) && inode.isLent();
-  // A recall of the directory will no longer find it, even if a later reply had the delegation.
-  if (unkept) inode.kept = false;
-  if (unkept) delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
+  const bool unkept = (recalled || node.lease == kNoInode) && dropDelegationOf(inode, delegations_);
   lock.unlock();
   if (unkept) unkept_(inode.id);
   return taken;
@@ -343,13 +356,12 @@ Inodes::Taken Inodes::takeRename(Inode& inode, const Renamed& renamed, Instant a
   inode.attributes.ctime = std::max(inode.attributes.ctime, renamed.time);
   if (inode.isLent())
     delegations_.move(inode.id, std::exchange(inode.lease, renamed.directory), renamed.directory);
-  const bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
+  const bool recalled = isRecalledSince(inode, directoriesRecalledAt_, askedAt);
   if (recalled) inode.known = inode.kept = false;
   const Taken taken{inode.present(), inode.hasValidSize(), inode.changedAt};
-  if (!recalled || !inode.isLent()) return taken;
-  delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
+  const bool unkept = recalled && dropDelegationOf(inode, delegations_);
   lock.unlock();
-  unkept_(inode.id);
+  if (unkept) unkept_(inode.id);
   return taken;
 }
 

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -21,11 +22,26 @@ std::vector<InodeId> directoriesOf(const Operation& operation) {
   return footprintOf(operation).directories();
 }
 
-void updateDirectories(Inodes& inodes, const std::vector<InodeId>& directories,
-                       Result<Outcome>& outcome, Instant askedAt) {
-  auto nodes = outcome ? std::move(outcome->directories) : std::vector<Node>();
-  inodes.takeDirectories(directories, nodes, askedAt);
-}
+// Brings a mutation's outcome into the cached directories, the entry table and the loss ledger.
+// Create it just before the mutation is queued or sent. Without finish(), the entries are unknown.
+class MutationEffects {
+ public:
+  MutationEffects(Inodes& inodes, const Operation& op)
+      : inodes_(inodes), entries_(inodes, op), repairs_(watchRepairs(inodes.lossLedger(), op)) {}
+
+  // Moves the directories out of `outcome`.
+  void finish(Result<Outcome>& outcome, const std::vector<InodeId>& directories, Instant askedAt) {
+    const auto nodes = outcome ? std::move(outcome->directories) : std::vector<Node>();
+    inodes_.takeDirectories(directories, nodes, askedAt);
+    entries_.finish(outcome ? &*outcome : nullptr);
+    if (outcome && repairs_) repairs_(*outcome);
+  }
+
+ private:
+  Inodes& inodes_;
+  EntryChange entries_;
+  const std::function<void(const Outcome&)> repairs_;
+};
 
 // The entries that it changes, and their inodes as far as the entry table has them.
 Subjects subjectsOf(Inodes& inodes, const Operation& operation) {
@@ -126,18 +142,14 @@ Task<Status> Mutation::begin(const Operation& op) {
 
 std::optional<Result<Outcome>> Mutation::runLocally(
     const Operation& op, Instant askedAt, const std::function<std::optional<Outcome>()>& queue) {
-  Inodes& inodes = call_->client().inodes();
   const auto directories = directoriesOf(op);
   if (const Status whole = checkMutation(*call_, op, directories); !whole) return whole.error();
-  EntryChange entries(inodes, op);
-  const auto repairs = watchRepairs(inodes.lossLedger(), op);
+  MutationEffects effects(call_->client().inodes(), op);
   auto queued = queue();
   if (!queued) return std::nullopt;
   Result<Outcome> outcome = *std::move(queued);
   isLate_ = call_->hasGivenUp();
-  updateDirectories(inodes, directories, outcome, askedAt);
-  entries.finish(&*outcome);
-  if (repairs) repairs(*outcome);
+  effects.finish(outcome, directories, askedAt);
   return outcome;
 }
 
@@ -151,8 +163,7 @@ Task<Result<Outcome>> Mutation::execute(Identity identity, Operation op) {
   if (const Status whole = checkMutation(*call_, op, directories); !whole) co_return whole.error();
   const Instant askedAt = client.inodes().now();
   auto local = LocalChange::plan(client, identity, op);
-  EntryChange entries(client.inodes(), op);
-  const auto repairs = watchRepairs(client.inodes().lossLedger(), op);
+  MutationEffects effects(client.inodes(), op);
 
   Result<Outcome> outcome = Errno(EIO);
   if (auto queued = local ? local->run() : std::nullopt) outcome = *std::move(queued);
@@ -160,9 +171,7 @@ Task<Result<Outcome>> Mutation::execute(Identity identity, Operation op) {
     outcome = co_await sendAfterQueue(*call_, std::move(identity), std::move(op), directories);
 
   isLate_ = call_->hasGivenUp() && outcome.ok();
-  updateDirectories(client.inodes(), directories, outcome, askedAt);
-  entries.finish(outcome ? &*outcome : nullptr);
-  if (outcome && repairs) repairs(*outcome);
+  effects.finish(outcome, directories, askedAt);
   co_return outcome;
 }
 
