@@ -270,19 +270,16 @@ Task<> runRemoval(CallPtr call, Op op, Answer<Done> answer) {
   answer(Done{});
 }
 
-template <typename T>
-Status statusOfChange(const Result<T>& result) {
-  return result ? Status(Done{}) : result.error();
-}
-
 Task<> runUnlink(CallPtr call, UnlinkOp op, Answer<Done> answer) {
   if (LocalRename local(call); const auto queued = co_await local.attempt(op))
-    co_return answer(statusOfChange(*queued));
+    co_return answer(*queued ? Status(Done{}) : Status(queued->error()));
   co_await runRemoval(std::move(call), std::move(op), std::move(answer));
 }
 
-void answerRename(CallContext& call, const RenameOp& op, Status renamed,
+template <typename T>
+void answerRename(CallContext& call, const RenameOp& op, const Result<T>& result,
                   const Answer<Done>& answer) {
+  const Status renamed = result ? Status(Done{}) : Status(result.error());
   noteRenameResult(call, op, renamed);
   answer(renamed);
 }
@@ -290,7 +287,7 @@ void answerRename(CallContext& call, const RenameOp& op, Status renamed,
 Task<> runRename(CallPtr call, RenameOp op, Answer<Done> answer) {
   auto& client = call->client();
   if (LocalRename local(call); const auto queued = co_await local.attempt(op))
-    co_return answerRename(*call, op, statusOfChange(*queued), answer);
+    co_return answerRename(*call, op, *queued, answer);
 
   const Status ready = co_await prepareRename(*call, op);
   if (!ready) co_return answer(ready);
@@ -303,7 +300,7 @@ Task<> runRename(CallPtr call, RenameOp op, Answer<Done> answer) {
   Mutation mutation(call);
   const auto outcome = co_await mutation.execute(call->identity(), op);
   if (outcome) updateCachesAfterRename(client, op, *outcome, askedAt);
-  answerRename(*call, op, statusOfChange(outcome), answer);
+  answerRename(*call, op, outcome, answer);
 }
 
 }  // namespace
