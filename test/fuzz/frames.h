@@ -127,7 +127,7 @@ inline size_t mendHead(std::span<uint8_t> bytes) {
     if (ranged && !reply) extent.lengthBytes = std::max(extent.lengthBytes, 1u);
     extent.flags = given.flags & (reply ? kExtentMustExist | kExtentMissing : kExtentMustExist);
     if (header.op == BulkOp::kWrite && header.version == kBulkVersionShared && !reply)
-      extent.flags |= given.flags & kExtentKeepReserve;
+      extent.flags |= given.flags & (kExtentKeepReserve | kExtentDurable);
     if (header.op == BulkOp::kRead) extent.flags |= given.flags & kExtentHot;
     std::memcpy(bytes.data() + sizeof header + i * sizeof extent, &extent, sizeof extent);
     bytesOfAll += extent.lengthBytes;

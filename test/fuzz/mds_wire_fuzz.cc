@@ -106,10 +106,14 @@ std::vector<std::string> fuzz::seeds() {
           11, [](auto root) { mds::encode({{Kept::kData, {5}}}, root.initRecalls(1)); }),
       message<rpc::Session::ExecuteBatchParams>(12,
                                                 [](auto root) {
-                                                  auto changes = root.initChanges(2);
+                                                  auto changes = root.initChanges(3);
                                                   changes[0].setName("file");
                                                   wire::encodeReport({.exists = {{0, 1}}},
                                                                      changes[1].initReport());
+                                                  using Kind = rpc::BatchedChange::Kind;
+                                                  changes[2].setKind(Kind::RENAME);
+                                                  changes[2].setName("file");
+                                                  changes[2].setNewName("final");
                                                 }),
       message<rpc::OneWay>(kOneWayInput, fillOneWay),
   };
@@ -202,9 +206,9 @@ void decodeAs(uint8_t kind, capnp::MessageReader& message) {
     case 12:
       for (auto& change :
            wire::decodeChanges(message.getRoot<rpc::Session::ExecuteBatchParams>().getChanges()))
-        require(change.kind <= BatchedChange::Kind::kSetAttr &&
+        require(change.kind <= BatchedChange::Kind::kUnlinkExtra &&
                 change.target.size() <= kSymlinkBytesMax &&
-                change.name.size() <= kNameBytesMax &&
+                change.name.size() <= kNameBytesMax && change.newName.size() <= kNameBytesMax &&
                 change.report.exists.size() <= kBatchedObjectsMax);
       break;
     case kOneWayInput:

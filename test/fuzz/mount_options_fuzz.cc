@@ -25,6 +25,7 @@ std::vector<std::string> fuzz::seeds() {
           "bg,retry=10000,context=\"a,fg\",fg=off,retry=1.5h,remount",
           mounting::encodeWaitingMount({7, 100, 120, "/mnt", "mds1:/trainfs", "no MDS", {}}),
           "cache_dir=/nvme/cache/,cache_size=1.5T",
+          "snapshot,threads=256,shared_buffers=64M,shared_buffers=10%",
           "ro,soft,soft_timeout=60,connect_timeout=10,threads=4,data_workers=2,lanes=1,uring=auto",
           "io_uring_q_depth=128,io_backend=epoll,stream=all,stream_min=64M,readahead_kb=4096,"
           "stream_after=1G,"
@@ -86,7 +87,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (bool sloppy : {false, true}) {
     MountOptions options;
     if (!parseOptionList(text, sloppy, options).empty()) continue;
-    require(options.threads <= 64 && options.dataWorkers >= 1 && options.dataWorkers <= 16);
+    require(options.threads <= 256 && options.dataWorkers >= 1 && options.dataWorkers <= 16);
     require(options.lanes >= 1 && options.lanes <= 8 && options.uringQueueDepth <= 1024);
     require(options.softTimeoutSeconds >= 1 && options.connectTimeoutSeconds >= 1);
   }
