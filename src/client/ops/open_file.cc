@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/task.h"
+#include "client/cache/attribute_view.h"
 #include "client/cache/handle_view.h"
 #include "client/cache/loss_view.h"
 #include "client/cache/open_view.h"
@@ -178,6 +179,20 @@ CreatedFile adoptCreated(const CallContext& call, const CreateOp& op, int flags,
   return {finishHandle(call, countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
 }
 
+// Another process has found the new file before the reply to its create. If that process has closed
+// it again, the MDS has ended this client's open and its write mark, so the file is opened anew.
+// If that fails too, the writer's close or fsync fails.
+Task<CreatedFile> adoptFound(const CallContext& call, const InodePtr& inode, const CreateOp& op,
+                             int flags, const Outcome& outcome, Instant askedAt) {
+  auto& client = call.client();
+  const bool writing = op.opening == Opening::kWriting;
+  client.inodes().addHandle(inode, writing);  // A failed open must not be the last to close.
+  const Status opened = co_await openInode(client, inode, writing);
+  auto created = adoptCreated(call, op, flags, outcome, askedAt);
+  for (int extra = opened ? 2 : 1; extra > 0; --extra) client.inodes().dropHandle(inode, writing);
+  co_return created;
+}
+
 // The kernel's permission check for the owner of a file. The check for other users would also need
 // their groups, the ACLs and the sticky bit of the directory.
 bool mayOpenAsOwner(const Identity& caller, const Attributes& file, int flags) {
@@ -231,6 +246,12 @@ Task<> runCreate(CallPtr call, CreateOp op, int flags, Answer<CreatedFile> answe
       const Instant askedAt = call->client().inodes().now();
       Mutation mutation(call);
       const auto outcome = co_await mutation.create(op);
+      if (outcome && !outcome->local) {
+        // Only a lookup or a listing can have brought its attributes so far.
+        const auto inode = call->client().inodes().find(outcome->node->attributes.inode);
+        if (inode && AttributeView(*inode).present().mode != 0)
+          co_return answer(co_await adoptFound(*call, inode, op, flags, *outcome, askedAt));
+      }
       if (outcome) co_return answer(adoptCreated(*call, op, flags, *outcome, askedAt));
       if (outcome.error() != Errno(EEXIST) || (flags & O_EXCL) != 0)
         co_return answer(outcome.error());
