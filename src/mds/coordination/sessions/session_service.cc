@@ -383,6 +383,9 @@ void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
 kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session, bool fence) {
   if (fence) co_await fence_.everywhere(session->id, session->epoch);
   co_await parts_.commands.settled();
+  // A batch in the log may create files that already have data. This command changes nothing. After
+  // it, the store has their write marks, and so their sizes are recovered.
+  if (session->batchesInLog != 0) co_await parts_.commands.run(ReapedOp{kNoInode, 0});
   co_await parts_.recovery.takeOver(session->id);
   auto ended = co_await parts_.commands.run(EndSessionOp{session->id});
   parts_.locks.drop(session->id);

@@ -277,6 +277,8 @@ kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> sessio
     const auto check = access->beginCheck();
     while (!check->screen(request.changes)) co_await check->wait();
   }
+  // The end of a session takes over only the write marks of batches that are in the log by then.
+  if (session->ending) co_return BatchReply{.error = ESTALE};
   auto names = parts_.names.hold();
   BatchOp op{.changes = request.changes};
   prepareBatch(*session, op, names);
