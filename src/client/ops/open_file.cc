@@ -180,8 +180,8 @@ CreatedFile adoptCreated(const CallContext& call, const CreateOp& op, int flags,
 }
 
 // Another process has found the new file before the reply to its create. If that process has closed
-// it again, the MDS has ended this client's open and its write mark, so the file is opened anew.
-// If that fails too, the writer's close or fsync fails.
+// it again, the MDS has ended this client's open and its write mark, so the client opens the file
+// again. If that fails too, the writer's close or fsync fails.
 Task<CreatedFile> adoptFound(const CallContext& call, const InodePtr& inode, const CreateOp& op,
                              int flags, const Outcome& outcome, Instant askedAt) {
   auto& client = call.client();
