@@ -14,7 +14,7 @@ OpenState::Left OpenState::dropHandle(bool writing) {
 }
 
 void OpenState::noteCreated(bool writing, bool isOrphan, bool isQueued) {
-  told_ = writing ? Told::kMarked : Told::kOpen;
+  raiseTo(writing ? Told::kMarked : Told::kOpen);  // another process may already write it
   isOrphan_ = isOrphan;
   isCreateQueued_ = isQueued;
 }

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "base/task.h"
-#include "client/cache/attribute_view.h"
 #include "client/cache/handle_view.h"
 #include "client/cache/loss_view.h"
 #include "client/cache/open_view.h"
@@ -166,31 +165,13 @@ Task<> runFlush(CallPtr call, FileHandle handle, uint64_t lockOwner, Answer<Done
 
 // ---- create ----
 
-// The MDS has created the file and recorded it as open.
-CreatedFile adoptCreated(const CallContext& call, const CreateOp& op, int flags,
-                         const Outcome& outcome, Instant askedAt) {
+// The MDS has created the file and recorded it as open. The inode already has the new handle.
+CreatedFile finishCreate(const CallContext& call, const InodePtr& inode, const CreateOp& op,
+                         int flags, const Outcome& outcome, Instant askedAt) {
   auto& client = call.client();
-  const auto& node = *outcome.node;
-  auto inode = client.inodes().obtain(node.attributes.inode);
-  const bool writing = op.opening == Opening::kWriting;
-  client.inodes().addHandle(inode, writing);
-  auto taken = client.inodes().takeChange(*inode, node, askedAt);
+  auto taken = client.inodes().takeChange(*inode, *outcome.node, askedAt);
   OpenView(*inode).noteCreated(op, outcome, client.files().reports().rooms());
   return {finishHandle(call, countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
-}
-
-// Another process has found the new file before the reply to its create. If that process has closed
-// it again, the MDS has ended this client's open and its write mark, so the client opens the file
-// again. If that fails too, the writer's close or fsync fails.
-Task<CreatedFile> adoptFound(const CallContext& call, const InodePtr& inode, const CreateOp& op,
-                             int flags, const Outcome& outcome, Instant askedAt) {
-  auto& client = call.client();
-  const bool writing = op.opening == Opening::kWriting;
-  client.inodes().addHandle(inode, writing);  // A failed open must not be the last to close.
-  const Status opened = co_await openInode(client, inode, writing);
-  auto created = adoptCreated(call, op, flags, outcome, askedAt);
-  for (int extra = opened ? 2 : 1; extra > 0; --extra) client.inodes().dropHandle(inode, writing);
-  co_return created;
 }
 
 // The kernel's permission check for the owner of a file. The check for other users would also need
@@ -241,18 +222,18 @@ Task<std::optional<Result<CreatedFile>>> openOnLastAttempt(const CallPtr& call, 
 
 // The MDS always creates exclusively.
 Task<> runCreate(CallPtr call, CreateOp op, int flags, Answer<CreatedFile> answer) {
+  auto& client = call->client();
   for (int retriesLeft = kCreatesMax;; --retriesLeft) {
     {
-      const Instant askedAt = call->client().inodes().now();
+      const Instant askedAt = client.inodes().now();
       Mutation mutation(call);
       const auto outcome = co_await mutation.create(op);
-      if (outcome && !outcome->local) {
-        // Only a lookup or a listing can have brought its attributes so far.
-        const auto inode = call->client().inodes().find(outcome->node->attributes.inode);
-        if (inode && AttributeView(*inode).present().mode != 0)
-          co_return answer(co_await adoptFound(*call, inode, op, flags, *outcome, askedAt));
+      if (outcome) {
+        const auto inode = client.inodes().obtain(outcome->node->attributes.inode);
+        // The file exists, so the create succeeds. If the write mark is lost, close or fsync fails.
+        (void)co_await client.files().handles().adoptCreated(inode, isWriting(flags), askedAt);
+        co_return answer(finishCreate(*call, inode, op, flags, *outcome, askedAt));
       }
-      if (outcome) co_return answer(adoptCreated(*call, op, flags, *outcome, askedAt));
       if (outcome.error() != Errno(EEXIST) || (flags & O_EXCL) != 0)
         co_return answer(outcome.error());
       if (retriesLeft == 0 || !call->isLastAttempt()) co_return answer(Errno(ESTALE));
@@ -266,7 +247,10 @@ Task<> runCreateUnnamed(CallPtr call, CreateOp op, int flags, Answer<CreatedFile
   Mutation mutation(call);
   const auto outcome = co_await mutation.create(op);
   if (!outcome) co_return answer(outcome.error());
-  answer(adoptCreated(*call, op, flags, *outcome, 0));
+  auto& inodes = call->client().inodes();
+  const auto inode = inodes.obtain(outcome->node->attributes.inode);
+  inodes.addHandle(inode, true);  // no other process can have found it
+  answer(finishCreate(*call, inode, op, flags, *outcome, 0));
 }
 
 }  // namespace

@@ -31,6 +31,13 @@ TEST_CASE("a closed file whose create is queued is still announced", "[client]")
   CHECK(state.needsRelease());
 }
 
+TEST_CASE("a late reply to a create for reading keeps another process's write mark", "[client]") {
+  OpenState state;
+  state.raiseTo(OpenState::Told::kMarked);
+  state.noteCreated(false, false, false);
+  CHECK(state.told() == OpenState::Told::kMarked);
+}
+
 TEST_CASE("a grant is pinned until the MDS has acknowledged the release", "[client]") {
   OpenState state;
   state.addHandle(false);

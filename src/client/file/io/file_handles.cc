@@ -24,6 +24,14 @@ Task<> FileHandles::runOpen(InodePtr inode, bool writing, Answer<Done> answer) {
   answer(status);
 }
 
+// The handle comes first: either a closing process sees it, or this sees noteClosing().
+Task<Status> FileHandles::adoptCreated(InodePtr inode, bool writing, Instant askedAt) {
+  io_.inodes.addHandle(inode, writing);
+  if (closingAt(inode->id) < askedAt) co_return Done{};
+  Access access;
+  co_return co_await openInTurn(inode, writing, access);
+}
+
 // After the handle is there: either this open sees a removal, or the removal sees it.
 bool FileHandles::mayOpenWithoutRequest(Inode& inode) const {
   if (removals_ != 0) return false;
@@ -114,6 +122,7 @@ void FileHandles::releaseInTurn(const InodePtr& inode) {
 Task<> FileHandles::reportAndRelease(InodePtr inode) {
   const Access access = co_await inode->access->exclusive();
   if (staysOpenForLateChanges(inode)) co_return;
+  noteClosing(inode->id);
   const auto step = OpenView(*inode).nextCloseStep();
   if (step == CloseStep::kNone) co_return;
   if (step == CloseStep::kRelease) co_return co_await releaseIfClosed(*inode);
@@ -127,6 +136,14 @@ Task<> FileHandles::reportAndRelease(InodePtr inode) {
   });
   if (!reported) ReportView(*inode).noteLastReportFailed();
   co_await releaseIfClosed(*inode, std::move(syncAccess));
+}
+
+void FileHandles::noteClosing(InodeId id) {
+  const Instant now = io_.inodes.now();
+  auto& latest = closingAt(id);
+  // Another thread may store a later instant for an inode with the same hash.
+  for (Instant seen = latest; seen < now;)
+    if (latest.compare_exchange_weak(seen, now)) return;
 }
 
 // A write or punch that has timed out on a `soft` mount can still reach its OST. The file stays

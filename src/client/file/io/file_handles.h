@@ -1,6 +1,7 @@
 // Opens and closes inodes, and keeps the MDS informed of which ones are open. Thread-safe.
 #pragma once
 
+#include <array>
 #include <atomic>
 
 #include "base/task.h"
@@ -16,6 +17,10 @@ class FileHandles {
 
   // The inode counts as open from the answer on, or from the call if a reader needs no request.
   void open(InodePtr inode, bool writing, Answer<Done> answer);
+  // Adds the handle of a file that a create has opened, which began at `askedAt`. Another process
+  // may have opened and closed the file before the reply. That has ended this client's open or its
+  // write mark at the MDS, so this opens the file again. The handle stays even if that fails.
+  Task<Status> adoptCreated(InodePtr inode, bool writing, Instant askedAt);
   void close(InodePtr inode, bool writing);
 
   // Held while removing a directory entry, from before checking what is open. Opens go to the MDS
@@ -39,6 +44,8 @@ class FileHandles {
   size_t lateFences() const { return lateFences_; }
 
  private:
+  static constexpr size_t kClosingSlots = 4093;
+
   Task<> runOpen(InodePtr inode, bool writing, Answer<Done> answer);
   // These two leave in `access` the access under which the MDS has replied.
   Task<Status> openForReading(const InodePtr& inode, Access& access);
@@ -54,6 +61,8 @@ class FileHandles {
   Task<> reportAndRelease(InodePtr inode);
   // `syncAccess` ends when the request is queued.
   Task<> releaseIfClosed(Inode& inode, Access syncAccess = {});
+  void noteClosing(InodeId id);
+  std::atomic<Instant>& closingAt(InodeId id) { return closings_.at(id.value % closings_.size()); }
 
   IoContext& io_;
   FileReports& reports_;
@@ -62,6 +71,9 @@ class FileHandles {
   const FileReads& reads_;
   std::atomic<size_t> lateFences_{0};
   std::atomic<uint32_t> removals_{0};  // in flight
+  // When a last report or a release last began, by a hash of the inode. It outlives the Inode. A
+  // collision costs a create one needless open.
+  std::array<std::atomic<Instant>, kClosingSlots> closings_{};
 };
 
 }  // namespace trainfs::client
