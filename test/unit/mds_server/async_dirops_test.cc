@@ -7,10 +7,12 @@
 #include <vector>
 
 #include "hold_fixture.h"
+#include "mds/server/service/core.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
 #include "striping/layout.h"
 #include "trainfs/protocol/object_id.h"
 #include "trainfs/protocol/reserved_port.h"
@@ -192,6 +194,40 @@ TEST_CASE("an eviction ends the hold and destroys the objects of unused numbers"
   REQUIRE(objects.size() == 1);
   CHECK(objects.begin()->first == objectsOf(fixture, kept).front());
   CHECK(heldDirectories(*fixture.store.snapshot()).empty());
+  CHECK(cluster.problems().empty());
+}
+
+TEST_CASE("an eviction recovers the size of a file whose batched create is in the log") {
+  Cluster cluster;
+  auto& fixture = cluster.fixture;
+  auto& core = fixture.server->core();
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const InodeId file = cluster.number(0);
+  const auto layout = findReservation(*fixture.store.snapshot(), file)->layout;
+  auto& ost = *cluster.ost.notes;
+  ost.objects[objectIdHex(striping::objectsOf(file, layout, false).front().object)] = 5;
+
+  const auto session = core.clients.sessions.find({cluster.a.id});
+  fixture.storage->close();
+  const auto batch = Cluster::sending(cluster.a, 1, {createOf(file, "f")});
+  fixture.until([&] { return session->batchesInLog == 1; });
+  core.service.evict(session, "the test evicts it");
+  for (int second = 0; second < 30 && ost.fenced.empty(); ++second) {
+    cluster.ost.renew();
+    fixture.advance(1 * kj::SECONDS);
+  }
+  fixture.settle();
+  CHECK_FALSE(ost.fenced.empty());
+  CHECK_FALSE(findInode(*fixture.store.snapshot(), file));
+  fixture.storage->open();
+
+  fixture.until([&] {
+    return !core.clients.sessions.find(session->id) &&
+           writtenBy(*fixture.store.snapshot(), kMdsItself).empty();
+  });
+  const auto record = findInode(*fixture.store.snapshot(), file);
+  REQUIRE(record);
+  CHECK(record->attributes.sizeBytes == 5);
   CHECK(cluster.problems().empty());
 }
 

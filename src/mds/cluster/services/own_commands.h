@@ -36,6 +36,8 @@ class OwnCommands {
   kj::Promise<Outcome> runBuilt(std::function<Operation()> build, SessionId session = kMdsItself);
   // All of them, kOwnCommandsAtOnce at a time. The outcomes do not matter.
   kj::Promise<void> runAll(std::vector<Operation> ops, SessionId session = kMdsItself);
+  // Logs a command that changes nothing. After it, the store has all that was in the log before.
+  kj::Promise<Outcome> barrier() { return run(ReapedOp{kNoInode, 0}); }
 
   // For what may as well be lost, with this server or because the log has no room. Comes before
   // what is run after it here; before what others put into the log after runWhatWaits().

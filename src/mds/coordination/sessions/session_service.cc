@@ -251,8 +251,8 @@ kj::Promise<void> SessionService::reconcile(std::shared_ptr<Session> session) {
 kj::Promise<void> SessionService::reconcileNow(std::shared_ptr<Session> session) {
   co_await parts_.commands.settled();
   // A removal in the log may list the session as a holder of a file that it does not have open.
-  // This command changes nothing. After it, the store has those orphans.
-  if (parts_.names.anyDoomed()) co_await parts_.commands.run(ReapedOp{kNoInode, 0});
+  // After the barrier, the store has those orphans.
+  if (parts_.names.anyDoomed()) co_await parts_.commands.barrier();
   std::vector<InodeId> written, dropped;
   std::vector<Operation> changes;
   {
@@ -383,9 +383,9 @@ void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
 kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session, bool fence) {
   if (fence) co_await fence_.everywhere(session->id, session->epoch);
   co_await parts_.commands.settled();
-  // A batch in the log may create files that already have data. This command changes nothing. After
-  // it, the store has their write marks, and so their sizes are recovered.
-  if (session->batchesInLog != 0) co_await parts_.commands.run(ReapedOp{kNoInode, 0});
+  // A batch in the log may create files that already have data, and the recovery needs their write
+  // marks. A synchronous create or open needs no barrier: its client writes only after the reply.
+  if (session->batchesInLog != 0) co_await parts_.commands.barrier();
   co_await parts_.recovery.takeOver(session->id);
   auto ended = co_await parts_.commands.run(EndSessionOp{session->id});
   parts_.locks.drop(session->id);

@@ -101,9 +101,9 @@ kj::Promise<DrainService::Scanned> DrainService::scan(Osts osts, uint64_t config
   if (parts_.osts.config().version < configVersion)
     co_return Scanned{{EAGAIN, "it has not got the latest configuration from MDT0000 yet"}};
   if (cursor.empty()) {
-    // This command changes nothing. After it, the store has every layout that was placed before the
-    // drain began: placement and appending to the log happen in one turn of the event loop.
-    const auto outcome = co_await parts_.commands.run(ReapedOp{kNoInode, 0});
+    // After the barrier, the store has every layout that was placed before the drain began:
+    // placement and appending to the log happen in one turn of the event loop.
+    const auto outcome = co_await parts_.commands.barrier();
     if (outcome.error != 0) co_return Scanned{{outcome.error, "it cannot write to its log"}};
   }
   co_await parts_.readers.load([cursor](const View& view) { touchOstScan(view, cursor); });
