@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/status_of.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::client {
@@ -269,10 +270,9 @@ bool AsyncDirops::release(InodeId file, Answer<Done>& answer) {
   const auto pace = paceOf(file);
   files_.erase(file);
   if (!pace) return false;
-  queue_.add({.kind = Kind::kRelease, .inode = file}, *pace,
-             [answer = std::move(answer)](const Result<Outcome>& outcome) {
-               answer(outcome ? Status(Done{}) : Status(outcome.error()));
-             });
+  queue_.add(
+      {.kind = Kind::kRelease, .inode = file}, *pace,
+      [answer = std::move(answer)](const Result<Outcome>& outcome) { answer(statusOf(outcome)); });
   return true;
 }
 

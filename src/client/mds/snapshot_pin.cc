@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/status_of.h"
 #include "client/mds/mds_question.h"
 #include "protocol/operation_wire.h"
 
@@ -55,7 +56,7 @@ void SnapshotPin::ask(Answer<Done> answer) {
       [](const auto& reply) { return wire::decodeTime(reply.getSealedAt()); },
       [this, session, answer = std::move(answer)](const Result<Time>& reply) {
         noteReply(*session, reply);
-        answer(reply ? Status(Done{}) : reply.error());
+        answer(statusOf(reply));
       });
   call->mdt = top.birthMdt();
   mds_.call(std::move(call));

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/status_of.h"
 #include "client/cache/attribute_view.h"
 #include "client/cache/handle_view.h"
 #include "client/cache/value_view.h"
@@ -251,7 +252,7 @@ void setXattr(const CallPtr& call, SetXattrOp op, Answer<Done> answer) {
   };
   if (!chmod) return send();
   auto changed = [answer = std::move(answer)](const Result<Inodes::Taken>& taken) {
-    answer(taken ? Status(Done{}) : Status(taken.error()));
+    answer(statusOf(taken));
   };
   setAttributesLocally(call, inode, *chmod, std::move(changed), std::move(send));
 }

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/status_of.h"
 #include "client/base/realtime.h"
 #include "client/cache/attribute_view.h"
 #include "client/file/layout_calls.h"
@@ -38,7 +39,7 @@ void syncClone(const CloningPtr& cloning, const Node& node) {
       objects.push_back({placed.object, placed.chain});
   if (objects.empty()) return cloning->answer(Done{});
   cloning->call->client().data().sync(std::move(objects), [cloning](Result<Verifiers> synced) {
-    cloning->answer(synced ? Status(Done{}) : synced.error());
+    cloning->answer(statusOf(synced));
   });
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/status_of.h"
 #include "base/task.h"
 #include "client/cache/attribute_view.h"
 #include "client/cache/value_view.h"
@@ -272,14 +273,14 @@ Task<> runRemoval(CallPtr call, Op op, Answer<Done> answer) {
 
 Task<> runUnlink(CallPtr call, UnlinkOp op, Answer<Done> answer) {
   if (LocalRename local(call); const auto queued = co_await local.attempt(op))
-    co_return answer(*queued ? Status(Done{}) : Status(queued->error()));
+    co_return answer(statusOf(*queued));
   co_await runRemoval(std::move(call), std::move(op), std::move(answer));
 }
 
 template <typename T>
 void answerRename(CallContext& call, const RenameOp& op, const Result<T>& result,
                   const Answer<Done>& answer) {
-  const Status renamed = result ? Status(Done{}) : Status(result.error());
+  const Status renamed = statusOf(result);
   noteRenameResult(call, op, renamed);
   answer(renamed);
 }

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/status_of.h"
 #include "striping/rebuild_space.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -28,11 +29,6 @@ constexpr std::chrono::seconds kCloneCopyMax{45};
 constexpr std::chrono::milliseconds kRoomMaxAge{50};
 // What a request without data counts for the rebuild rate.
 constexpr uint64_t kResyncRequestBytes = 4 * kKiB;
-
-template <typename T>
-Status statusOf(const Result<T>& result) {
-  return result ? Status(Done{}) : Status(result.error());
-}
 
 // For changes that drop checksums before they drop the data. If such a change stopped halfway, the
 // store would make new checksums, also of corrupt blocks. The next epoch waits for it anyway.

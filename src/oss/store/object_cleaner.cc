@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/status_of.h"
+
 namespace trainfs::oss {
 
 // While too much is dirty, changes wait for the cleaner; not for what it cannot clean.
@@ -91,7 +93,7 @@ void ObjectCleaner::endCleaning() {
 Task<Status> ObjectCleaner::cleanLeftover(ObjectId id) {
   if (cache_.contains(id)) co_return Done{};
   auto existed = co_await syncer_.sync(id);
-  co_return existed ? Status(Done{}) : Status(existed.error());
+  co_return statusOf(existed);
 }
 
 Task<> ObjectCleaner::cleanOne(ObjectId id, Permits& permits) {

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/status_of.h"
 #include "oss/store/object_store.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -288,7 +289,7 @@ Task<Status> ObjectStore::cut(ObjectId id, uint64_t sizeBytes, Admission admissi
   }
   // Also what is not longer: an earlier call may have cut it and come no further.
   auto existed = co_await sync(id);
-  co_return existed ? Status(Done{}) : Status(existed.error());
+  co_return statusOf(existed);
 }
 
 }  // namespace trainfs::oss

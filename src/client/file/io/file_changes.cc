@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/status_of.h"
 #include "client/cache/read_view.h"
 #include "client/cache/resize_view.h"
 #include "client/dirops/async_dirops.h"
@@ -171,7 +172,7 @@ Task<Status> FileChanges::extendNow(const InodePtr& inode, uint64_t sizeBytes) {
   co_await io_.writeBack.flush(inode);
   const SetAttrOp op{.inode = inode->id, .mask = kGrowSize, .sizeBytes = sizeBytes};
   const auto set = co_await apply(inode, {}, op);
-  co_return set ? Status(Done{}) : Status(set.error());
+  co_return statusOf(set);
 }
 
 }  // namespace trainfs::client

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/status_of.h"
 #include "client/cache/loss_view.h"
 #include "client/cache/open_view.h"
 #include "client/cache/write_view.h"
@@ -55,7 +56,7 @@ Task<Status> FileSync::syncObjects(const InodePtr& inode) {
     if (moved && *moved) co_return Done{};
   }
   WriteView(*inode).noteSynced(objects, verifiers, io_.inodes.forgotten());
-  co_return verifiers ? Status(Done{}) : Status(verifiers.error());
+  co_return statusOf(verifiers);
 }
 
 void FileSync::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {

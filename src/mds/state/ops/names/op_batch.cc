@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "base/status_of.h"
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/directory.h"
@@ -134,10 +135,6 @@ class BatchRun {
     numbers_.store();
     for (const InodeId file : std::exchange(unstoredMarks_, {}))
       relate(txn_, Relation::kWriter, command_.session, file);
-  }
-
-  static Status statusOf(const Result<Outcome>& result) {
-    return result ? Status(Done{}) : Status(result.error());
   }
 
   // No inode may have a later ctime than the MDS's clock.

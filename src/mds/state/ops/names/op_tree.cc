@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "base/status_of.h"
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
@@ -23,7 +24,7 @@ namespace {
 Status statusOfTreeOutcome(const Result<Outcome>& outcome) {
   const int error = outcome.errnoOrZero();
   if (error == ESTALE || error == ENOENT || error == EEXIST) return Errno(kTreeHasChanged);
-  return outcome ? Status(Done{}) : outcome.error();
+  return statusOf(outcome);
 }
 
 class TreeActions {
