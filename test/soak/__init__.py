@@ -9,7 +9,7 @@ steps, actions, *_actions, faults, *_faults, clients        the kinds that a see
 trees, slots, homes, tree_builder, worker, views, manifest  the workloads and their models
 bucket/                                                     those of directories that are linked to a bucket
 caching/, losses/                                           those for stale caches, and for evictions and unmounts
-cluster, disks, network, machine                            the cluster, and what it runs on
+cluster, counters, disks, network, machine                  the cluster, and what it runs on
 """
 
 import sys

@@ -26,6 +26,7 @@ from .base import Failure
 from .bucket import results as bucket_results
 from .losses.faults import OUTCOMES, JobFault
 from .plan import COVERING_SEEDS, FAMILIES, KINDS, Plan, allowed_kinds
+from .private_actions import BuildTree
 from .run import Run
 
 EVENTS_SHOWN = 20
@@ -175,6 +176,8 @@ def run_seeds(options):
     results = {seed: run_seed(seed, options) for seed in seeds}
     counts = sum(filter(None, results.values()), Counter())
     print_kinds(lambda kind: counts[kind.name] and f"{kind.name}={counts[kind.name]}")
+    if any(counts[name] for name in BuildTree.outcomes):
+        print_wrapped("private trees", " ".join(f"{name}={counts[name]}" for name in BuildTree.outcomes))
     if any(counts[kind.name] for kind in JobFault.kinds()):
         print_wrapped("losses", " ".join(f"{name}={counts[name]}" for name in OUTCOMES))
     if any(counts[name] for name in bucket_results.OUTCOMES):

@@ -254,18 +254,23 @@ class Scrub(ClusterAction):
         self.cluster.tfs("scrub", "start", "--wait")
 
 
-class SwitchWriteBehind(ClusterAction):
+class Switch(ClusterAction):
     def perform(self):
-        self.cluster.tfs("set_param", "write-behind=off")
-        time.sleep(self.random.uniform(0, 2))
-        self.cluster.tfs("set_param", "write-behind=on")
+        try:
+            self.cluster.tfs("set_param", f"{self.parameter}=off")
+            time.sleep(self.random.uniform(0, 2))
+            self.cluster.tfs("set_param", f"{self.parameter}=on")
+        except CommandFailed:  # It must not stay off for the rest of the seed.
+            self.cluster.insist("set_param", f"{self.parameter}=on")
+            raise
 
 
-class SwitchQueuedRenames(ClusterAction):
-    def perform(self):
-        self.cluster.tfs("set_param", "queued-renames=off")
-        time.sleep(self.random.uniform(0, 2))
-        self.cluster.tfs("set_param", "queued-renames=on")
+class SwitchWriteBehind(Switch):
+    parameter = "write-behind"
+
+
+class SwitchQueuedRenames(Switch):
+    parameter = "queued-renames"
 
 
 class RotateKey(ClusterAction):

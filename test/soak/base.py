@@ -26,6 +26,7 @@ class Kind:
 
     share = 0.6  # of the seeds that switch it on
     needs = ()  # "disks", "network", "clocks", "pools", "restic", "jobs", "unmounts" or "bucket"
+    outcomes = ()  # the counts that an action must raise in each seed that switches it on
     osts_min = 1
     mdts_min = 1
     mdss_min = 1

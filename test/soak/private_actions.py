@@ -11,7 +11,7 @@ from . import manifest, tree_builder
 from .actions import Action, Incomplete, Snapshot
 from .base import CommandFailed, Failure, execute, wait_until_none
 from .faults import MOUNT_KILLED
-from .tree_builder import NEW, PUBLISHED, Entries
+from .tree_builder import NEW, PUBLISHED, QUEUED, Entries
 
 
 class PrivateAction(Action):
@@ -22,6 +22,8 @@ class PrivateAction(Action):
 
 class BuildTree(PrivateAction):
     """One mount builds a tree, publishes it by a rename, and removes it after another has compared it."""
+
+    outcomes = tuple(QUEUED.values())  # A fault, a restart or a switch can keep any one tree from being queued.
 
     def perform(self) -> None:
         self.writer = self.random.choice(self.run.mounts)
@@ -35,6 +37,7 @@ class BuildTree(PrivateAction):
             self.began = time.monotonic()
             report = self.work("build")
             self.compare(report)
+            self.run.counts.update(report["queued"])
             if Snapshot in self.run.plan.kinds and self.random.random() < 0.3:
                 execute("tfs", "snapshot", "create", self.top, "s")
                 self.compare(report, ".snapshots/s/")

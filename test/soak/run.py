@@ -236,7 +236,7 @@ class Run:
         return missing and f"these have never completed: {' '.join(missing)}"
 
     def _schedule(self, family, random, longest_rest_seconds):
-        """Yields the kinds in shuffled rounds, the required ones first. When the time is over, only those are left."""
+        """Yields the kinds in shuffled rounds, those that are due first. When the time is over, only they are left."""
         kinds, overtime_attempts = self.plan.enabled(family), Counter()
         while kinds:
             random.shuffle(kinds)
@@ -254,10 +254,14 @@ class Run:
                     overtime_attempts[kind] += 1
                     yield kind
                 else:
-                    raise Failure(f"{kind.name} never completes")
+                    raise Failure(f"{kind.name} never completes: the count of {' and '.join(self._lacking(kind))} is 0")
+
+    def _lacking(self, kind):
+        names = (kind.name, *kind.outcomes) if kind in self.plan.required else kind.outcomes
+        return [name for name in names if not self.counts[name]]
 
     def is_due(self, kind):
-        return kind in self.plan.required and not self.counts[kind.name]
+        return bool(self._lacking(kind))
 
     def _occur(self, kind, seed):
         event, began = kind(self, self.plan.random(seed)), time.monotonic()

@@ -1,7 +1,6 @@
 """Epochs over a data set that is too large for a mount's page cache."""
 
-import os
-
+from . import counters
 from .actions import FileAction, Incomplete
 from .base import CommandFailed, Failure, execute
 
@@ -11,8 +10,7 @@ SHARDS, SHARD_BYTES, EPOCHS = 8, 700_000, 3
 
 
 def streamed_bytes(mount):
-    lines = (line.split() for line in os.getxattr(mount, "system.trainfs.stats").decode().splitlines())
-    return next(int(line[2]) for line in lines if line[:2] == ["counter", "bytes.streamed"])
+    return counters.read(mount)["bytes.streamed"]
 
 
 class StreamDataset(FileAction):

@@ -8,17 +8,19 @@ import stat
 import sys
 import time
 import zlib
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
 from tree_view import USER
 
-from . import manifest
+from . import counters, manifest
 
 Entries = dict[str, dict[str, Any]]
 NEW, PUBLISHED = "new", "published"
 FILE_BYTES = (0, 100, 5000, 5000, 40_000, 200_000)
 LONG_FILE_BYTES = 3 << 20
+QUEUED = {"rename": "queued-renames", "link": "queued-links"}  # the names of their counts
 REST_SECONDS = 0.01  # before each entry, so that a tree lasts long enough to meet faults
 
 
@@ -30,6 +32,14 @@ def describe(top: str) -> Entries:
     return entries
 
 
+def read_counters() -> dict[str, int]:
+    """Returns nothing while the mount has no client."""
+    try:
+        return counters.read(".")
+    except OSError:
+        return {}
+
+
 class Builder:
     """Works in the current directory."""
 
@@ -38,6 +48,8 @@ class Builder:
         self.entries: Entries = {}
         self.synced: list[str] = []  # the files whose last call was a successful fsync
         self.errors: list[tuple[str, str, float, float]] = []  # name of the error, call, start, end
+        self.moves: Counter[str] = Counter()  # of files, by the keys of QUEUED
+        self.queued: dict[str, int] = {}  # by the values of QUEUED
 
     def call(self, function: Callable[..., Any], *arguments: Any, done: int = 0, **options: Any) -> Any:
         """Repeats only the call that fails with EIO. The error `done` then shows that it had taken effect."""
@@ -59,8 +71,16 @@ class Builder:
 
     def build(self) -> None:
         self.call(os.mkdir, NEW, done=errno.EEXIST)
+        before = read_counters()
         self.fill("", depth=2)
         self.call(os.rename, NEW, PUBLISHED, done=errno.ENOENT)
+        self.count_queued(before, read_counters())
+
+    def count_queued(self, before: dict[str, int], after: dict[str, int]) -> None:
+        """A queued call has no MDS request of its own. Those of other processes on the mount only lower the result."""
+        if before and before["since"] == after.get("since"):  # It is the same client process.
+            for verb, name in QUEUED.items():
+                self.queued[name] = max(0, self.moves[verb] - (after[f"mds.{verb}"] - before[f"mds.{verb}"]))
 
     def fill(self, directory: str, depth: int) -> int:
         """Returns the number of subdirectories."""
@@ -110,8 +130,10 @@ class Builder:
         if style == "link":
             self.call(os.link, path, final, done=errno.EEXIST)
             self.call(os.unlink, path, done=errno.ENOENT)
+            self.moves["link"] += 1
         elif style != "in place":
             self.call(os.rename, path, final, done=errno.ENOENT)
+            self.moves["rename"] += 1
         if ending > 0.92:
             self.call(os.fsync, file)
             self.synced.append(name)
@@ -148,7 +170,13 @@ def work(verb: str, top: str, uid: str, seed: str) -> dict[str, Any]:
         is_complete = True
     except OSError:
         is_complete = False
-    return {"complete": is_complete, "entries": builder.entries, "synced": builder.synced, "errors": builder.errors}
+    return {
+        "complete": is_complete,
+        "entries": builder.entries,
+        "synced": builder.synced,
+        "errors": builder.errors,
+        "queued": builder.queued,
+    }
 
 
 if __name__ == "__main__":
