@@ -7,6 +7,7 @@ final_checks    what must hold at the end
 
 steps, actions, *_actions, faults, *_faults, clients        the kinds that a seed chooses from, one class each
 trees, slots, homes, tree_builder, worker, views, manifest  the workloads and their models
+shared_reader                                               a reader of trees that uses a shared buffer
 bucket/                                                     those of directories that are linked to a bucket
 caching/, losses/                                           those for stale caches, and for evictions and unmounts
 cluster, counters, disks, network, machine                  the cluster, and what it runs on

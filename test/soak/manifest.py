@@ -12,7 +12,11 @@ BLOCK_BYTES = 64 << 10
 DIFFERENCES_SHOWN = 8
 
 
-def describe(top):
+def plain_blocks(file):
+    return iter(lambda: file.read(BLOCK_BYTES), b"")
+
+
+def describe(top, blocks=plain_blocks):
     """Returns the properties of each path below `top`."""
     entries, first_names = {}, {}
 
@@ -30,7 +34,7 @@ def describe(top):
                 entry |= {"size": status.st_size, "first link": first_names.setdefault(status.st_ino, name)}
                 entry |= {key: os.getxattr(path, key).hex() for key in os.listxattr(path)}
                 with open(path, "rb") as file:
-                    for number, block in enumerate(iter(lambda: file.read(BLOCK_BYTES), b"")):
+                    for number, block in enumerate(blocks(file)):
                         entry[f"the checksum at offset {number * BLOCK_BYTES}"] = zlib.crc32(block)
 
     visit("")

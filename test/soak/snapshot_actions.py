@@ -7,7 +7,7 @@ import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from . import manifest
+from . import counters, manifest, shared_reader
 from .actions import Incomplete, Migration
 from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, wait_until_none
 
@@ -69,6 +69,13 @@ class SnapshotMount:
     def drop_pages(self):
         execute("find", self.path, "-type", "f", "-exec", "dd", "if={}", "iflag=nocache", "count=0", ";")
 
+    def check_shared_reads(self, wanted):
+        """A buffer falls back to plain calls without a word. Only a restart excuses that, and none overlaps this."""
+        shared_reader.check(self.path, wanted)
+        found = counters.read(self.path)["shared_buffers.read_bytes"]
+        if found < (least := sum(entry.get("size", 0) for entry in wanted.values())):
+            raise Failure(f"{self.path} has read {found} bytes into shared buffers, should have read at least {least}")
+
 
 class OfMountedSnapshot(Migration):
     def snapshot(self):
@@ -89,20 +96,25 @@ class MountSnapshot(OfMountedSnapshot):
         with SnapshotMount(self, self.tree.name, self.label) as mount, ThreadPoolExecutor() as pool:
             self.delete(statuses=(EBUSY,))
             for event in self.random.sample(("migration", "restart", "crash", "eviction"), 2):
-                self.say(f"{event} under a reader")
-                reader = pool.submit(manifest.check, mount.path, wanted)
-                if event == "migration":
-                    self.migrate("--quiet", "--force", "--block", *self.layout("--copies", 3), self.mount / path)
-                elif event == "restart":
-                    self.tfs("client", "restart", mount.path)
-                elif event == "crash":
-                    os.kill(mount.client(), signal.SIGKILL)
-                else:
-                    mount.evict()
-                reader.result()
+                self.say(f"{event} under a plain reader and one with a shared buffer")
+                with shared_reader.reading(mount.path, wanted):
+                    reader = pool.submit(manifest.check, mount.path, wanted)
+                    self.cause(event, mount, path)
+                    reader.result()
                 mount.drop_pages()
             manifest.check(mount.path, wanted)
+            mount.check_shared_reads(wanted)
         self.delete_surplus_copies()
+
+    def cause(self, event, mount, path):
+        if event == "migration":
+            self.migrate("--quiet", "--force", "--block", *self.layout("--copies", 3), self.mount / path)
+        elif event == "restart":
+            self.tfs("client", "restart", mount.path)
+        elif event == "crash":
+            os.kill(mount.client(), signal.SIGKILL)
+        else:
+            mount.evict()
 
 
 class LoseSnapshot(OfMountedSnapshot):
