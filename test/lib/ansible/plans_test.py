@@ -156,6 +156,33 @@ class DiskTest(PlanTest):
         self.refused(model, "s2: /dev/m is empty, but this host serves", "s3:7171 is a replica")
 
 
+class ParameterTest(PlanTest):
+    def changes(self, present, word, level=16):
+        """What site.yml sets on a cluster that needs nothing else."""
+        model = Model().deploy()
+        model.cluster["level"] = model.cluster["highest_level"] = level
+        model.cluster["parameters"]["queued-renames"] = present
+        for variables in model.variables.values():
+            variables["trainfs_queued_renames"] = word
+        plan = self.plan(model)
+        self.assertEqual((plan["host_steps"], plan["restarts"]), ({}, []))
+        step = plan["admin_steps"].get("complete")
+        return step and (step["what"], step["request"]["parameters"])
+
+    def test_queued_renames_are_switched_both_ways(self):
+        for value, words in (1, (True, "true")), (0, (False, "false")):  # -e gives a text.
+            for word in words:
+                wanted = f"set queued-renames={value}", {"queued-renames": value}
+                self.assertEqual(self.changes(1 - value, word), wanted)
+                self.assertIsNone(self.changes(value, word))
+
+    def test_queued_renames_stay_without_the_variable(self):
+        self.assertEqual([self.changes(present, None) for present in (0, 1)], [None, None])
+
+    def test_queued_renames_wait_for_their_feature_level(self):
+        self.assertIsNone(self.changes(0, True, level=15))
+
+
 class RemovalTest(PlanTest):
     def former_oss(self):
         """The MDS knows s4 by another address and name than the inventory does."""
