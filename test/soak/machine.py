@@ -1,6 +1,7 @@
 """The programs under test, and the namespaces that keep a run apart from the rest of the machine."""
 
 import ctypes
+import functools
 import os
 import re
 import shutil
@@ -38,6 +39,7 @@ def _builds():
     return Path(os.environ["TRAINFS_BUILD"]), (ROOT / "build").resolve()
 
 
+@functools.cache
 def plain_library(name):
     """A library that was built without sanitizers, so that any process can load it."""
     if not any((top / name).exists() for top in _builds()):  # tools/build leaves out what only tests need.

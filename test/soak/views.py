@@ -17,6 +17,7 @@ RECORD_BYTES = 16
 RECORDS = b"".join(b"#######@%07x." % offset for offset in range(0, WRITE_BYTES_MAX, RECORD_BYTES))
 
 
+@functools.lru_cache(maxsize=1)  # The model and a client write the same data in turn.
 def content(tag, length):
     """Each 16 bytes name the write and their offset in it, so wrong bytes show where they come from."""
     return RECORDS[: length + RECORD_BYTES].replace(b"#######", b"%07d" % (tag % 10**7))[:length]
