@@ -346,6 +346,7 @@ void encodeChange(const BatchedChange& change, rpc::BatchedChange::Builder out) 
   out.setPermissions(change.permissions);
   out.setWriting(change.writing);
   out.setOtherDirectory(change.otherDirectory.value);
+  out.setRemoval(change.removal);
   if (change.kind != Kind::kRename) return;
   out.setNewName({change.newName.c_str(), change.newName.size()});
   out.setReplaced(change.replaced.value);
@@ -376,7 +377,8 @@ std::vector<BatchedChange> decodeChanges(capnp::List<rpc::BatchedChange>::Reader
                        .attributes = decodeSetAttr(change.getAttributes()),
                        .otherDirectory = {change.getOtherDirectory()},
                        .newName = copy(change.getNewName()),
-                       .replaced = {change.getReplaced()}});
+                       .replaced = {change.getReplaced()},
+                       .removal = change.getRemoval()});
   }
   return changes;
 }

@@ -73,6 +73,9 @@ struct BatchedChange {
   std::string newName = {};
   InodeId replaced = {};
 
+  // If it removes or replaces a name: as Identity.removal in mds.capnp. Not logged with the change.
+  uint64_t removal = 0;
+
   bool makesInode() const {
     return kind == Kind::kCreate || kind == Kind::kMkdir || kind == Kind::kSymlink;
   }

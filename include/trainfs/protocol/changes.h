@@ -182,9 +182,10 @@ enum InodeMark : uint32_t {
   kHasSnapshots = 1U << 26,   // listings of this directory omit kSnapshotsName
   kUncharged = 1U << 27,      // it counts for no quota; new entries of a directory inherit this
   kSealedByTenant = 1U << 28,  // root with a restricted key may remove the seal too
+  kBypassesTrash = 1U << 30,   // the trash keeps nothing that is removed below this directory
 };
 inline constexpr uint32_t kInodeMarks =
-    kSealed | kSealedByOwner | kHasSnapshots | kUncharged | kSealedByTenant;
+    kSealed | kSealedByOwner | kHasSnapshots | kUncharged | kSealedByTenant | kBypassesTrash;
 inline constexpr const char* kSnapshotsName = ".snapshots";
 // The errno for a change of an immutable or append-only inode.
 constexpr int protectionError(uint32_t flags) {

@@ -58,11 +58,16 @@ inline constexpr ParameterKind kQueuedRenames = {"queued-renames", 0, 1};
 // From kLevelSafeBuckets on. The default of the first is 1. Only MDT0 sets the second.
 inline constexpr ParameterKind kBucketPrefetch = {"bucket-prefetch", 0, 1},
                                kBucketsLinked = {"buckets-linked", 0, 1};
+// From kLevelTrash on, in seconds: how long the trash keeps what was removed (by default 0: it is
+// off), and how long a file must have existed to be kept.
+inline constexpr ParameterKind kTrash = {"trash", 0, 365 * 86400},
+                               kTrashMinAge = {"trash-min-age", 0, 86400};
+inline constexpr uint64_t kTrashMinAgeDefault = 60;
 inline constexpr ParameterKind kParameterKinds[] = {
     kAutoRebalance, kChainsPerOst, kDefaultCopies, kCopiesInTwoRacks, kCopiesShareNodes,
     kEvictAfter,    kHeat,         kHeatHour,      kMoveRate,         kQosThreshold,
     kRebalanceThreshold, kRebuildAfter, kRebuildRate, kReservedPort, kScrubInterval, kScrubRate,
-    kWriteBehind, kBucketPrefetch, kQueuedRenames};
+    kWriteBehind, kBucketPrefetch, kQueuedRenames, kTrash, kTrashMinAge};
 
 // From fastest to slowest. The values are stored and sent.
 enum class Tier : uint8_t { kHot = 1, kWarm = 2, kCold = 3 };

@@ -57,7 +57,10 @@ inline constexpr FeatureLevel kLevelSafeBuckets = 15;
 // A batch can rename and link files, and the other formats that make small files cheaper.
 inline constexpr FeatureLevel kLevelSmallFiles = 16;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelSmallFiles;
+// The MDS can keep what was removed in a trash.
+inline constexpr FeatureLevel kLevelTrash = 17;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelTrash;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

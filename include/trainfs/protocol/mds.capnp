@@ -619,6 +619,10 @@ interface Session {
   # protocol/tree_step.h describes the fields. It takes no slot, and can be repeated. It recalls from the caller too.
   # EXDEV: a top directory is striped. ESTALE: it is gone. EAGAIN: other mutations keep overtaking it.
 
+  trashStep @43 (verb :UInt8, anchor :UInt64, request :Data, identity :Identity) -> (error :UInt16, page :Data);
+  # From feature level 17 on. protocol/trash.h describes the fields. It goes to the MDT of the anchor, takes no slot, and
+  # can be repeated. It recalls from the caller too. EAGAIN: other mutations keep overtaking it.
+
   revokeWriteGrants @35 () -> (error :UInt16);
   # Replies when no OST accepts a write grant of this MDT from before the call. It can be repeated.
   # EOPNOTSUPP: the feature level is below 9. EROFS: the key is read-only.
@@ -714,6 +718,7 @@ struct BatchedChange {
   otherDirectory @12 :UInt64;
   newName @13 :Text;
   replaced @14 :UInt64;
+  removal @15 :UInt64;       # as in Identity
 
   enum Kind {
     create @0;
@@ -762,6 +767,7 @@ struct Identity {
   uid @0 :UInt32;
   gid @1 :UInt32;
   groups @2 :List(UInt32);
+  removal @3 :UInt64;      # groups the names that one process removes (docs/design/trash.md); 0: unknown
 }
 
 struct Time {

@@ -65,6 +65,14 @@ interface MdtPeer {
 
   totalsStatus @13 (verifies :Bool) -> (counted :Bool, balance :UInt64, awaited :List(UInt64));
   # totals_peer.h describes the fields of both methods.
+
+  # ---- the trash, from feature level 17 on (docs/design/trash.md) ----
+  # trash_peer.h describes the methods, and trash_messages.h their Data.
+
+  walkTrash @14 (part :Data) -> (error :UInt16, result :Data);
+  seeKept @15 (inode :UInt64) -> (kept :Data);
+  purgeTrash @16 (command :Data) -> (error :UInt16);
+  bypassesTrash @17 (directory :UInt64) -> (bypasses :Bool);
 }
 
 struct LimitedQuota {

@@ -215,7 +215,7 @@ Verdict ChangeRules::reachForChange(InodeId inode, InodeFacts& facts) {
 Verdict ChangeRules::checkMarks(SetAttrOp& op, const Attributes& inode) const {
   if (featureLevels(inquiry_.view()).level < kLevelOwnedSnapshots) return {EINVAL};
   op.flags &= ~uint32_t{kSealedByTenant};  // from an earlier check of this request
-  if (op.flags != kSealed && op.flags != kHasSnapshots)
+  if (op.flags != kSealed && op.flags != kHasSnapshots && op.flags != kBypassesTrash)
     return {EPERM, "the key may not exempt a directory from quotas"};
   if (op.flags == kSealed && op.mask == kRemoveMarks && isSealed(inode) &&
       !mayUnseal(inode, request_.identity.uid, true))

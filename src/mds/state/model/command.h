@@ -13,6 +13,7 @@
 #include "mds/state/model/origin_record.h"
 #include "mds/state/model/ost_commits_record.h"
 #include "mds/state/model/quota_record.h"
+#include "mds/state/model/trash_records.h"
 #include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/directory_totals.h"
@@ -25,6 +26,7 @@ namespace trainfs::mds {
 // stops at the command instead of misreading it.
 inline constexpr uint8_t kCommandVersion = 9;
 inline constexpr uint8_t kSafeBucketsVersion = kCommandVersion + kLevelSafeBuckets;
+inline constexpr uint8_t kTrashVersion = kCommandVersion + kLevelTrash;
 
 struct Identity {
   uint32_t uid = 0, gid = 0;
@@ -368,6 +370,27 @@ struct StripesPart {
   }
 };
 
+// The trash keeps a name that the other parts remove. Each MDT gets the same, and sees by its other
+// parts whether it has the name, the inode, or entries of the removed directory.
+struct RemovalPart {
+  RemovedNameId id;
+  RemovedName name;    // the MDT of the name adds the permissions of the directory
+  bool isKept = true;  // false: the directory only notes that it has missed one
+
+  static void fields(auto& codec, auto& part) { codec(part.id, part.name, part.isKept); }
+};
+
+struct RevivalPart {  // a new inode is made of one that the trash has
+  InodeId source, inode;
+  std::pair<InodeId, uint64_t> place;  // of its name
+  uint32_t project = kNoProject;
+  TrashActor restorer;
+
+  static void fields(auto& codec, auto& part) {
+    codec(part.source, part.inode, part.place, part.project, part.restorer);
+  }
+};
+
 struct Parts {
   std::vector<EntryPart> entries;
   std::vector<InodePart> inodes;
@@ -378,10 +401,18 @@ struct Parts {
   // MDT0: nobody else moves a directory to another one meanwhile, so that two such changes cannot
   // make a circle.
   bool movesDirectories = false;
+  // From kLevelTrash on.
+  std::vector<RemovalPart> removals = {};
+  std::vector<RevivalPart> revivals = {};
+  std::vector<RemovedNameId> restored = {};  // these leave the trash
 
+  FeatureLevel featureLevel() const {
+    return removals.empty() && revivals.empty() && restored.empty() ? 0 : kLevelTrash;
+  }
   static void fields(auto& codec, auto& part) {
     codec(part.entries, part.inodes, part.newInodes, part.stripes, part.copies,
           part.movesDirectories);
+    codec.since(kTrashVersion, part.removals, part.revivals, part.restored);
   }
 };
 
@@ -390,7 +421,7 @@ struct PrepareOp {  // this MDT promises its part
   Parts parts;
 
   static constexpr uint8_t kNumber = 27;
-  FeatureLevel featureLevel() const { return 0; }
+  FeatureLevel featureLevel() const { return parts.featureLevel(); }
   Growth growth() const { return Growth::kNone; }
   Footprint footprint() const { return Footprint::ofService(kNoInode); }
   static void fields(auto& codec, auto& op) { codec(op.transaction, op.parts); }
@@ -424,7 +455,7 @@ struct DecideOp {
   bool runs = false;             // what was asked is done here as if it concerned nobody else
 
   static constexpr uint8_t kNumber = 29;
-  FeatureLevel featureLevel() const { return 0; }
+  FeatureLevel featureLevel() const { return parts.featureLevel(); }
   Growth growth() const { return Growth::kNone; }
   Footprint footprint() const { return Footprint::ofService(inode); }
   static void fields(auto& codec, auto& op) {
@@ -1064,6 +1095,73 @@ struct EndFillsOp {  // commits those that have their data, and removes all unna
   static void fields(auto& codec, auto& op) { codec(op.fills); }
 };
 
+// ---- the trash (trash_records.h), from kLevelTrash on ----
+
+struct TrashAction {
+  enum Kind : uint8_t {
+    kPurge,         // the record leaves the trash, and the inode does with its last one
+    kDestroy,       // the same, but an inode that is gone leaves at once
+    kPurgeIfEmpty,  // as kPurge, unless this MDT has removed names in that directory
+    kRestore,       // gives the file `source` the name, or creates `inode` from it
+    kRestoreDirectory,  // creates `inode` from `source`; the record stays
+    kSetMtime,          // of the directory `inode`
+    kMarkRestored,      // the record of a directory becomes RemovedName::kRestored
+    kForgetRestored,    // the same, but it goes if the trash has nothing to say about the directory
+  };
+  Kind kind = kPurge;
+  RemovedNameId removed = {};
+  InodeId source = {}, inode = {};
+  InodeId directory = {};  // that gets the name
+  std::string name = {};
+  uint32_t project = kNoProject;  // of a new inode
+  Time mtime = {};
+
+  bool restores() const { return kind == kRestore || kind == kRestoreDirectory; }
+  static void fields(auto& codec, auto& part) {
+    codec(part.kind, part.removed);
+    codec.require(part.kind <= TrashAction::kForgetRestored);
+    if (part.restores()) codec(part.source, part.inode, part.directory, part.name, part.project);
+    if (part.kind == TrashAction::kSetMtime) codec(part.inode, part.mtime);
+  }
+};
+
+inline constexpr size_t kTrashActionsMax = 512;
+// A purge never fails. The first other action that does ends the command, as in a TreeOp.
+struct TrashOp {
+  std::vector<TrashAction> actions;
+  uint64_t keyId = 0;  // of the caller's session
+
+  static constexpr uint8_t kNumber = 79;
+  FeatureLevel featureLevel() const { return kLevelTrash; }
+  Growth growth() const {
+    for (const auto& action : actions)
+      if (action.restores()) return Growth::kGrows;
+    return Growth::kNone;
+  }
+  Footprint footprint() const { return Footprint::ofService(kNoInode); }
+  static void fields(auto& codec, auto& op) { codec(op.actions, op.keyId); }
+};
+
+// The leader's decision on what a command removes.
+struct Trashing {
+  // The removal that each name belongs to; 0: it bypasses the trash. There is one for each change
+  // of a batch and each action of a TreeOp, and one in all for any other command. None: all bypass.
+  std::vector<uint64_t> removals;
+  Time time;  // unlike the `now` of a batched change, it never comes from a client
+  uint32_t minAgeSeconds = 0;
+  uint64_t keyId = 0;
+  std::string node;
+
+  // The same for one change or action.
+  Trashing of(size_t index) const {
+    if (index >= removals.size() || removals[index] == 0) return {};
+    return {{removals[index]}, time, minAgeSeconds, keyId, node};
+  }
+  static void fields(auto& codec, auto& part) {
+    codec(part.removals, part.time, part.minAgeSeconds, part.keyId, part.node);
+  }
+};
+
 using Operation = ClientOperationOr<
     SetLayoutOp, OpenWriteOp, InstantiateOp, ReleaseOp, OpenSessionOp, EndSessionOp, ReapedOp,
     RegisterOstOp, RegisterChangelogOp, DeregisterChangelogOp, ClearChangelogOp, TrimChangelogOp,
@@ -1075,7 +1173,7 @@ using Operation = ClientOperationOr<
     BufferWritesOp, IdleSessionOp, CountTotalsOp, PassTotalsOp, ReceiveTotalsOp,
     AcknowledgeTotalsOp, StoreBucketLinkOp, ImportOp, RemoveImportedOp, ForgetOriginsOp,
     BeginFillOp, CommitFillOp, ReleaseDataOp, BeginExportOp, CommitExportOp, StoreOstCommitsOp,
-    UpdateVersionsOp, PinOriginsOp, AdoptOp, BeginFillsOp, EndFillsOp, PinSnapshotOp>;
+    UpdateVersionsOp, PinOriginsOp, AdoptOp, BeginFillsOp, EndFillsOp, PinSnapshotOp, TrashOp>;
 
 uint8_t operationNumberOf(const Operation& op);
 FeatureLevel featureLevelOf(const Operation& op);
@@ -1097,6 +1195,7 @@ struct Command {
   Identity identity;
   Time now;  // the leader's clock, monotonic over commands
   Operation op;
+  Trashing trashing = {};  // from kLevelTrash on
 };
 
 // What apply() gives back and a slot keeps: small, and enough to rebuild the reply from the store.

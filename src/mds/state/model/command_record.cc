@@ -2,6 +2,8 @@
 
 #include <kj/debug.h>
 
+#include <algorithm>
+
 #include "mds/state/model/record_codec.h"
 
 namespace trainfs::mds {
@@ -59,10 +61,13 @@ void fields(auto& codec, T& op) {
 }
 
 std::string encodeCommand(const Command& command) {
-  RecordEncoder encoder(static_cast<uint8_t>(kCommandVersion + featureLevelOf(command.op)));
+  const FeatureLevel ofTrash = command.trashing.removals.empty() ? 0 : kLevelTrash;
+  RecordEncoder encoder(
+      static_cast<uint8_t>(kCommandVersion + std::max(featureLevelOf(command.op), ofTrash)));
   const auto number = operationNumberOf(command.op);
   encoder(number, command.session, command.slot, command.sequence, command.identity, command.now);
   std::visit([&](const auto& op) { encoder(op); }, command.op);
+  encoder.since(kTrashVersion, command.trashing);
   return encoder.take();
 }
 
@@ -76,6 +81,7 @@ Command decodeCommand(std::string_view bytes) {
   uint8_t number = 0;
   decoder(number, command.session, command.slot, command.sequence, command.identity, command.now);
   bool known = decodeOperation(number, decoder, command.op);
+  decoder.since(kTrashVersion, command.trashing);
   KJ_REQUIRE(version >= kCommandVersionOldest && known && decoder.finished(), "corrupt command",
              bytes.size(), number);
   if (const auto* raise = std::get_if<RaiseLevelOp>(&command.op)) {

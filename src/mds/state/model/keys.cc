@@ -2,40 +2,15 @@
 
 #include <kj/debug.h>
 
-#include <concepts>
 #include <utility>
+
+#include "mds/state/model/key_bytes.h"
 
 namespace trainfs::mds {
 namespace {
 
 constexpr size_t kEntryHeadBytes = 1 + 8 + 6 + 2;
 constexpr size_t kLinkKeyBytes = 1 + 8 + 8 + 6 + 2;
-
-// The 48 bits that a key has of a name's hash.
-struct KeyHash {
-  uint64_t value;
-};
-
-template <std::unsigned_integral T>
-void appendToKey(std::string& key, T value, size_t bytes = sizeof(T)) {
-  for (size_t i = bytes; i-- > 0;) key.push_back(static_cast<char>(value >> (8 * i)));
-}
-void appendToKey(std::string& key, KeyHash hash) {
-  appendToKey(key, hash.value, 6);
-}
-
-uint64_t readBigEndian(std::string_view bytes) {
-  uint64_t value = 0;
-  for (char byte : bytes) value = value << 8 | static_cast<uint8_t>(byte);
-  return value;
-}
-
-// Each number takes as many bytes as its type has.
-std::string tagged(std::string_view tag, auto... numbers) {
-  std::string key(tag);  // an inode's fits into the string itself
-  (appendToKey(key, numbers), ...);
-  return key;
-}
 
 std::string relationKey(Relation relation, char direction, auto... numbers) {
   const char tag[] = {static_cast<char>(relation), direction};

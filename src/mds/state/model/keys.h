@@ -30,6 +30,7 @@
 //   'C' "chain/" id:32                   row of the chain table
 //   'C' "auth/" name                     authentication policy, authority and key records
 //   'A' ...                              directory totals: totals_record.h
+//   't' ...                              the trash: trash_keys.h
 //   'K' index                            changelog record
 //   'T' inode                            truncation under way: its command
 //   'Q' kind id:32                       quota record

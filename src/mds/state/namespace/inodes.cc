@@ -12,6 +12,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/tiered_table.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 #include "trainfs/base/clock_skew.h"
@@ -20,10 +21,12 @@ namespace trainfs::mds {
 namespace {
 
 // The inode, its data here, extended attributes, write marks and truncation go; its objects become
-// garbage.
+// garbage, unless the trash keeps it.
 void destroy(Txn& txn, const InodeRecord& record, Time now) {
   InodeId inode = record.attributes.inode;
-  if (record.isRegular()) putGarbage(txn, inode, decodeLayoutOf(record));
+  if (!keepContent(txn, record) && record.isRegular())
+    putGarbage(txn, inode, decodeLayoutOf(record));
+  if (record.isDirectory()) eraseRemovalNotes(txn, inode);
   for (const auto& key : keysOf(txn, xattrPrefix(inode))) txn.erase(key);
   unrelateAll(txn, Relation::kWriter, inode);
   txn.erase(truncationKey(inode));

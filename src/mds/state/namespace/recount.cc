@@ -2,10 +2,12 @@
 
 #include <dirent.h>
 
+#include "mds/state/model/key_bytes.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "trainfs/protocol/absent_xattrs.h"
 #include "trainfs/protocol/acl_names.h"
@@ -50,6 +52,8 @@ bool isGarbageInUse(const View& view, std::string_view key) {
   // The keys of garbage, of replaced objects and of holders differ only in their first byte.
   const std::string objects(key.substr(1));
   if (view.hasAny(std::string(kSharesPrefix) + objects)) return true;
+  if (trashKeepsObjects(view, inode, static_cast<uint32_t>(readBigEndian(key.substr(1 + 8)))))
+    return true;
   auto record = findInode(view, inode);
   if (!record) return false;
   const auto layout = decodeLayoutOf(*record);

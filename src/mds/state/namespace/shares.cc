@@ -2,6 +2,7 @@
 
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 
@@ -69,7 +70,9 @@ bool isHolderKey(const View& view, std::string_view key) {
 bool dropHolder(Txn& txn, InodeId file, const Layout& layout) {
   if (!layout.isShared()) return true;
   txn.erase(shareKey(layout.objectInode(file), layout.generation, file));
-  return holdersOf(txn, file, layout, 1).empty();
+  recountKeptHolders(txn, layout.objectInode(file), layout.generation);
+  return holdersOf(txn, file, layout, 1).empty() &&
+         !trashKeepsObjects(txn, layout.objectInode(file), layout.generation);
 }
 
 std::string encodeUnowned(Layout layout) {

@@ -31,7 +31,7 @@ std::optional<InodeRecord> fileOfObject(const View& view, const ObjectId& object
 std::optional<std::string> holderKeyOf(const InodeRecord& file);
 bool isHolderKey(const View& view, std::string_view key);
 
-// The file gives up this layout. False: other files still have its objects.
+// The file gives up this layout. False: other files, also in the trash, still have its objects.
 bool dropHolder(Txn& txn, InodeId file, const Layout& layout);
 // The record of a layout's objects, once no file has them.
 std::string encodeUnowned(Layout layout);

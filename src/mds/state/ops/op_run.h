@@ -86,6 +86,7 @@ Result<Outcome> run(const SwapSharedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const KeepReplacedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ReleaseReplacedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const TreeOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const TrashOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const UnchargeOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const CountTotalsOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const PassTotalsOp& op, const Command& command, Txn& txn);

@@ -6,6 +6,7 @@
 #include "mds/state/model/protection.h"
 #include "mds/state/namespace/inode_acls.h"
 #include "mds/state/namespace/new_inode.h"
+#include "mds/state/namespace/trash/removed_names.h"
 
 namespace trainfs::mds {
 namespace {
@@ -72,6 +73,15 @@ uint8_t typeOf(const InodeRecord& record) {
   return static_cast<uint8_t>((record.attributes.mode & S_IFMT) >> 12);
 }
 
+// The coordinator does not know whether the trash has names in a directory, so it keeps each one.
+void addKeeping(JointPlan& plan, const Command& command) {
+  if (!plan.removed) return;
+  const auto& [directory, name, victim] = *plan.removed;
+  const auto part = planKeeping(command, directory, name, victim, S_ISDIR(victim.mode));
+  if (!part) return;
+  for (auto& [mdt, parts] : plan.parts) parts.removals.push_back(*part);
+}
+
 EntryPart entryPart(const SeenName& seen, const std::string& name, const InodeRecord* after) {
   return {.directory = idOf(seen.directory),
           .name = name,
@@ -124,6 +134,7 @@ Result<JointPlan> planRemoval(const std::string& name, bool ofDirectory, const S
   plan.parts[from.mdt].entries.push_back(entryPart(from, name, nullptr));
   plan.of(inode).inodes.push_back({.inode = inode, .lost = placeOf(from)});
   removeStripes(plan, record);
+  plan.removed = {idOf(from.directory), name, record.attributes};
   return plan;
 }
 
@@ -160,10 +171,12 @@ Result<JointPlan> planRename(const RenameOp& op, const Command& command, const V
   plan.replaced = idOf(replaced->record);
   plan.lastLink = replaced->record.isDirectory() || replaced->record.attributes.links == 1;
   InodePart part{.inode = plan.replaced, .lost = placeOf(to)};
-  if (op.exchange)
+  if (op.exchange) {
     part.gained = placeOf(from);
-  else
+  } else {
     removeStripes(plan, replaced->record);
+    plan.removed = {op.newParent, op.newName, replaced->record.attributes};
+  }
   plan.of(plan.replaced).inodes.push_back(part);
   if (op.exchange && replaced->record.isDirectory() && op.parent != op.newParent)
     plan.moves.emplace_back(plan.replaced, op.parent);

@@ -19,7 +19,17 @@ struct JointPlan {
   // Directories that change their parent, and the new ones: those must not be below them.
   std::vector<std::pair<InodeId, InodeId>> moves;
   Parts& of(InodeId inode) { return parts[inode.birthMdt()]; }
+
+  struct Removed {
+    InodeId directory;
+    std::string name;
+    Attributes victim;
+  };
+  std::optional<Removed> removed = {};  // the name that goes, or is replaced
 };
+
+// Adds the parts of the trash, if the command has it keep what the plan removes.
+void addKeeping(JointPlan& plan, const Command& command);
 
 uint8_t typeOf(const InodeRecord& record);  // DT_*
 // That name leads to the inode afterwards, or is not there; see SeenName.

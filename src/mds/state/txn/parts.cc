@@ -3,12 +3,16 @@
 #include <dirent.h>
 #include <kj/debug.h>
 
+#include <algorithm>
+
 #include "mds/state/accounting/quota.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/new_inode.h"
 #include "mds/state/namespace/recount.h"
+#include "mds/state/namespace/trash/removed_names.h"
+#include "mds/state/namespace/trash/revival.h"
 #include "mds/state/txn/stripes_part.h"
 
 namespace trainfs::mds {
@@ -100,6 +104,21 @@ void change(const InodePart& part, const Holders& holders, Txn& txn, Time now) {
   putInode(txn, *record);
 }
 
+// ---- the trash ----
+
+RemovalRoles rolesIn(const Parts& parts, const RemovalPart& removal) {
+  const InodeId inode = removal.name.inode;
+  const auto hasName = [&](const EntryPart& part) {
+    return part.directory == removal.id.directory && part.name == removal.id.name;
+  };
+  const auto hasStripe = [&](const StripesPart& part) { return part.directory.inode == inode; };
+  const bool hasInode = std::ranges::count(parts.inodes, inode, &InodePart::inode) != 0;
+  return {.hasName = std::ranges::any_of(parts.entries, hasName),
+          .hasInode = hasInode,
+          .hasEntries = isDirectory(removal.name.type) &&
+                        (hasInode || std::ranges::any_of(parts.stripes, hasStripe))};
+}
+
 }  // namespace
 
 std::set<InodeId> inodesIn(const Parts& parts) {
@@ -109,6 +128,7 @@ std::set<InodeId> inodesIn(const Parts& parts) {
   for (auto& made : parts.newInodes) inodes.insert(made.inode);
   for (auto& part : parts.stripes) inodes.insert(part.directory.inode);
   inodes.insert(parts.copies.begin(), parts.copies.end());
+  for (const auto& revival : parts.revivals) inodes.insert({revival.source, revival.inode});
   if (parts.movesDirectories) inodes.insert(kMovesOfDirectories);
   return inodes;
 }
@@ -148,10 +168,17 @@ Status checkParts(const Parts& parts, const Command& command, const View& view) 
     auto record = decodeInode(made.inode, made.record);
     if (auto may = mayCharge(view, command, nullptr, &record.attributes); !may) return may;
   }
+  for (const auto& revival : parts.revivals) {
+    const auto good = checkRevival(view, revival, command.now);
+    if (!good) return good.error() == Errno(ESTALE) ? Errno(kPlanAnew) : good.error();
+  }
   return Done{};
 }
 
 void carryOut(const Parts& parts, const Holders& holders, Txn& txn, Time now) {
+  for (const auto& removal : parts.removals) keepRemoval(txn, removal, rolesIn(parts, removal));
+  for (const auto& revival : parts.revivals) revive(txn, revival, now);
+  for (const auto& id : parts.restored) eraseRemovedName(txn, id, Leaving::kRestored);
   for (auto& made : parts.newInodes)
     putMadeInode(txn, decodeInode(made.inode, made.record), made.xattrs, now);
   for (auto& entry : parts.entries) change(entry, txn, now);

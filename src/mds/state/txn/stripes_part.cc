@@ -9,6 +9,7 @@
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/directory_stripes.h"
 
 namespace trainfs::mds {
@@ -92,6 +93,7 @@ void change(const StripesPart& part, Txn& txn) {
     for (auto& [key, entry] : part.entries) txn.put(key, entry);
   if (!role.stays) {
     putXattrs(txn, {.inode = role.directory, .record = {}, .xattrs = {}});
+    eraseRemovalNotes(txn, role.directory);
     return txn.erase(inodeKey(role.directory));
   }
   uint32_t directories = countDirectories(part);

@@ -84,8 +84,11 @@ Status importFile(const ImportOp& op, const ImportedFile& file, const Command& c
 
 // Outcome::value is the errno of the first file that was passed over.
 Result<Outcome> run(const ImportOp& op, const Command& command, Txn& txn) {
-  const Command asOwner{
-      .session = command.session, .identity = {.uid = op.uid, .gid = op.gid}, .now = command.now};
+  const Command asOwner{.session = command.session,
+                        .identity = {.uid = op.uid, .gid = op.gid},
+                        .now = command.now,
+                        .op = ImportOp{},
+                        .trashing = command.trashing};
   Outcome outcome;
   for (const auto& file : op.files) {
     const int error = importFile(op, file, asOwner, txn).errnoOrZero();

@@ -16,6 +16,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/snapshot_pins.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "mds/state/ops/op_run.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
@@ -94,7 +95,8 @@ Result<Outcome> run(const UnshareOp& op, const Command& /*command*/, Txn& txn) {
   if (!record->isRegular()) return Errno(EINVAL);
   auto layout = decodeLayoutOf(*record);
   if (layout.isShared() && layout.source == kNoInode && !truncating(txn, op.inode) &&
-      holdersOf(txn, op.inode, layout, 2) == std::vector{op.inode}) {
+      holdersOf(txn, op.inode, layout, 2) == std::vector{op.inode} &&
+      !trashKeepsObjects(txn, op.inode, layout.generation)) {
     dropHolder(txn, op.inode, layout);
     ++layout.sharing;
     record->layout = striping::encodeLayout(layout);
@@ -112,8 +114,9 @@ Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& tx
   const bool adds = op.mask == kAddMarks;
   const bool isTenant = ownsSnapshots && adds && op.flags == (kSealed | kSealedByTenant);
   const bool isSeal = op.flags == kSealed || isTenant;
+  const bool optsOut = op.flags == kBypassesTrash && level >= kLevelTrash;
   if ((!adds && op.mask != kRemoveMarks) ||
-      (!isSeal && op.flags != kHasSnapshots && op.flags != kUncharged))
+      (!isSeal && !optsOut && op.flags != kHasSnapshots && op.flags != kUncharged))
     return Errno(EINVAL);
   if (!isSeal && !record->isDirectory()) return Errno(ENOTDIR);
   auto& attributes = record->attributes;

@@ -144,6 +144,7 @@ class BatchRun {
                     .now = command_.now,
                     .op = std::move(op)};
     if (!change.isMutation()) return command;
+    command.trashing = command_.trashing.of(&change - op_.changes.data());
     if (change.time <= command_.now && change.time.nanoseconds < kNanosecondsPerSecond)
       command.now = change.time;
     else

@@ -27,8 +27,8 @@ void logDecidedRename(Txn& txn, const Command& asked, const RenameOp& rename, co
 
 // What the changelog says of it; here only, where it was asked for.
 void logDecided(Txn& txn, const Command& asked, const DecideOp& op) {
-  if (const auto* mkdir = std::get_if<CreateOp>(&asked.op))
-    logEntryChange(txn, asked, ChangeType::kMkdir, *mkdir, op.inode);
+  if (const auto* create = std::get_if<CreateOp>(&asked.op))
+    logEntryChange(txn, asked, creationType(create->mode), *create, op.inode);
   else if (const auto* link = std::get_if<LinkOp>(&asked.op))
     logEntryChange(txn, asked, ChangeType::kHardlink, *link, op.inode);
   else if (const auto* unlink = std::get_if<UnlinkOp>(&asked.op))
@@ -56,6 +56,7 @@ Result<Outcome> run(const PrepareOp& op, const Command& command, Txn& txn) {
   if (auto good = checkParts(op.parts, command, txn); !good) return good.error();
   txn.put(promiseKey(op.transaction), encodeCommand(command));
   for (auto& made : op.parts.newInodes) useNumber(txn, made.inode);
+  for (const auto& revival : op.parts.revivals) useNumber(txn, revival.inode);
   return Outcome{};
 }
 

@@ -12,6 +12,7 @@
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/new_inode.h"
+#include "mds/state/namespace/trash/removed_names.h"
 #include "mds/state/ops/op_run.h"
 
 namespace trainfs::mds {
@@ -233,6 +234,7 @@ Result<Outcome> run(const RenameOp& op, const Command& command, Txn& txn) {
   const bool lastLink =
       other && !op.exchange && (other->isDirectory() || other->attributes.links == 1);
   logRename(txn, command, op, outcome.inode, other ? other->attributes.inode : kNoInode, lastLink);
+  if (other && !op.exchange) keepRemovedName(txn, command, op.newParent, op.newName, *other);
   if (op.exchange)
     exchange(txn, rename, command.now);
   else

@@ -114,10 +114,14 @@ class TreeActions {
     if (!entry || entry->record.inode != action.inode) return Errno(kTreeHasChanged);
     Holders holders;
     for (const SessionId session : action.holders) holders.emplace_back(action.inode, session);
+    const Command command{.session = command_.session,
+                          .identity = command_.identity,
+                          .now = command_.now,
+                          .trashing = command_.trashing.of(&action - op_.actions.data())};
     const auto removed =
         entry->record.type == DT_DIR
-            ? run(RmdirOp{action.directory, action.name, std::move(holders)}, command_, txn_)
-            : run(UnlinkOp{action.directory, action.name, std::move(holders)}, command_, txn_);
+            ? run(RmdirOp{action.directory, action.name, std::move(holders)}, command, txn_)
+            : run(UnlinkOp{action.directory, action.name, std::move(holders)}, command, txn_);
     return removed ? Status(Done{}) : Errno(kTreeHasChanged);
   }
 

@@ -5,6 +5,7 @@
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
+#include "mds/state/namespace/trash/removed_names.h"
 #include "mds/state/ops/op_run.h"
 
 namespace trainfs::mds {
@@ -26,6 +27,7 @@ Result<Outcome> removeName(const auto& op, bool ofDirectory, const Command& comm
 
   logEntryChange(txn, command, ofDirectory ? ChangeType::kRmdir : ChangeType::kUnlink, op, inode,
                  ofDirectory || record->attributes.links == 1);
+  keepRemovedName(txn, command, op.parent, op.name, *record);
   txn.erase(entry->key);
   dropName(txn, *record, placeOfEntry(entry->key));
   if (ofDirectory) parent->attributes.links--;
