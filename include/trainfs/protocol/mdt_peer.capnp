@@ -72,7 +72,7 @@ interface MdtPeer {
   walkTrash @14 (part :Data) -> (error :UInt16, result :Data);
   seeKept @15 (inode :UInt64) -> (kept :Data);
   purgeTrash @16 (command :Data) -> (error :UInt16);
-  bypassesTrash @17 (directory :UInt64) -> (bypasses :Bool);
+  bypassesTrash @17 (directory :UInt64, hash :UInt64) -> (bypasses :Bool);
 }
 
 struct LimitedQuota {

@@ -24,7 +24,7 @@ enum class TrashVerb : uint8_t { kList, kRestore, kEmpty };
 
 // Which entries a step is about. Times are nanoseconds since 1970, by the clock of the MDT.
 struct TrashFilter {
-  uint64_t removal = 0;  // 0: any
+  uint64_t removal = 0;                        // 0: any
   uint64_t sinceNs = 0, untilNs = UINT64_MAX;  // both are included
 
   bool matches(uint64_t id, uint64_t timeNs) const {
@@ -75,13 +75,13 @@ struct TrashLine {
 // What a step could not do, or what its caller should know.
 struct TrashNotice {
   enum Kind : uint8_t {
-    kExpired,      // the trash no longer has this file, or some entries of this directory
-    kIncomplete,   // `number` entries of this directory were too new to be kept, or are purged
-    kBypassed,     // this directory was opted out, so its entries were never kept
-    kExists,       // another file has the name
+    kExpired,       // the trash no longer has this file, or some entries of this directory
+    kIncomplete,    // `number` entries of this directory were too new to be kept, or are purged
+    kBypassed,      // this directory was opted out, so its entries were never kept
+    kExists,        // another file has the name
     kBeingWritten,  // a process still has the removed file open for writing
-    kLost,         // its data was on an OST that is lost
-    kRefused,      // `number` is the errno
+    kLost,          // its data was on an OST that is lost
+    kRefused,       // `number` is the errno
     // kEmpty has removed the entry, but the data remains:
     kStillShared,  // a snapshot or a clone has it
     kStillLinked,  // it has another name, also in the trash, or is open

@@ -13,6 +13,7 @@ kj::Promise<Outcome> OwnCommands::runBuilt(std::function<Operation()> build, Ses
   for (;;) {
     runWhatWaits();
     Command command{.session = session, .now = choices_.now(), .op = build()};
+    if (decideTrashing_) command.trashing = decideTrashing_(command);
     try {
       co_return co_await log_.append(std::move(command));
     } catch (kj::Exception& e) {

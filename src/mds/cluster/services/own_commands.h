@@ -45,6 +45,9 @@ class OwnCommands {
   void runWhatWaits();
   // Resolves when the commands given to runSoon() so far have finished. Later ones do not delay it.
   kj::Promise<void> settled();
+  // For the commands of run() that remove names, as those of buckets do.
+  using DecideTrashing = std::function<Trashing(const Command&)>;
+  void decideTrashingBy(DecideTrashing decide) { decideTrashing_ = std::move(decide); }
   // Runs as long as the server does.
   kj::Promise<void> runInTime();
 
@@ -54,6 +57,7 @@ class OwnCommands {
   kj::Timer& timer_;
   const kj::Duration retryDelay_;
   kj::TaskSet& tasks_;
+  DecideTrashing decideTrashing_;
   std::vector<Command> soon_;
   uint64_t appended_ = 0;          // how many of those were given to the log
   std::set<uint64_t> unfinished_;  // their numbers

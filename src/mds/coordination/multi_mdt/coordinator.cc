@@ -94,6 +94,7 @@ kj::Promise<Outcome> Coordinator::run(Request request) {
   if (request.meant != kNoInode && request.meant != plan->replaced)
     co_return Outcome{.error = ESTALE};
   if (plan->parts.empty()) co_return Outcome{.inode = plan->inode};  // nothing is to be done
+  addKeeping(*plan, request.command);
   requireWellFormed(plan->parts[mdt_]);
   // What the request did not name may have been promised to another change since it was looked at.
   auto further = inodesIn(plan->parts[mdt_]);
@@ -200,6 +201,7 @@ kj::Promise<void> Coordinator::tell(Decision decision,
 // ---- plans ----
 
 kj::Promise<Coordinator::Planned> Coordinator::plan(const Request& request) {
+  if (request.plan) return Planned(*request.plan);
   auto& op = request.command.op;
   if (auto* create = std::get_if<CreateOp>(&op)) return planNewDirectory(*create, request);
   if (auto* link = std::get_if<LinkOp>(&op)) return planLink(*link);

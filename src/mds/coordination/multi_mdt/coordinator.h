@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -41,6 +42,7 @@ class Coordinator {
     uint16_t mdt = kAnyMdt;
     std::vector<InodeId> keepOpen;  // inodes that the client has open
     InodeId meant;                  // see RmdirOp
+    std::optional<JointPlan> plan = {};  // of a restore from the trash; the command only names it
   };
   // Whether other MDTs have a part in it. As the store is now: who asks has seen to it that the
   // names do not change.

@@ -16,7 +16,7 @@ constexpr kj::Duration kQuotasAnswerMax = 5 * kj::SECONDS;  // no client is wait
 
 }  // namespace
 
-class MdtLinks::Link final : public PeerMdt, public TotalsPeer {
+class MdtLinks::Link final : public PeerMdt, public TotalsPeer, public TrashPeer {
  public:
   Link(MdtLinks& links, uint16_t mdt) : links_(links), mdt_(mdt) {}
 
@@ -174,6 +174,41 @@ class MdtLinks::Link final : public PeerMdt, public TotalsPeer {
     co_return status;
   }
 
+  kj::Promise<Result<TrashWalkResult>> walkTrash(TrashWalkPart part) override {
+    auto peer = co_await connected();
+    auto request = peer->client.walkTrashRequest();
+    request.setPart(bytes(encodeTrashWalkPart(part)));
+    auto answer = co_await ask(peer, request.send());
+    if (answer.getError() != 0) co_return Errno(answer.getError());
+    co_return decodeTrashWalkResult(text(answer.getResult()));
+  }
+
+  kj::Promise<KeptFacts> seeKept(InodeId inode) override {
+    auto peer = co_await connected();
+    auto request = peer->client.seeKeptRequest();
+    request.setInode(inode.value);
+    auto answer = co_await ask(peer, request.send());
+    co_return decodeKeptFacts(text(answer.getKept()));
+  }
+
+  kj::Promise<Status> purgeTrash(TrashOp op) override {
+    auto peer = co_await connected();
+    auto request = peer->client.purgeTrashRequest();
+    request.setCommand(bytes(encodeCommand({.op = std::move(op)})));
+    auto answer = co_await ask(peer, request.send());
+    if (answer.getError() != 0) co_return Errno(answer.getError());
+    co_return Done{};
+  }
+
+  kj::Promise<bool> bypassesTrash(InodeId directory, uint64_t hash) override {
+    auto peer = co_await connected();
+    auto request = peer->client.bypassesTrashRequest();
+    request.setDirectory(directory.value);
+    request.setHash(hash);
+    auto answer = co_await ask(peer, request.send());
+    co_return answer.getBypasses();
+  }
+
  private:
   struct Peer {
     kj::Own<ReplicaConnection> connection;
@@ -238,6 +273,10 @@ PeerMdt& MdtLinks::to(uint16_t mdt) {
 }
 
 TotalsPeer& MdtLinks::totalsOf(uint16_t mdt) {
+  return linkTo(mdt);
+}
+
+TrashPeer& MdtLinks::trashOf(uint16_t mdt) {
   return linkTo(mdt);
 }
 

@@ -11,6 +11,7 @@
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/coordination/multi_mdt/peer_mdt_interface.h"
 #include "mds/coordination/multi_mdt/totals_peer.h"
+#include "mds/coordination/multi_mdt/trash_peer.h"
 
 namespace trainfs::mds {
 
@@ -22,6 +23,7 @@ class MdtLinks {
 
   PeerMdt& to(uint16_t mdt);
   TotalsPeer& totalsOf(uint16_t mdt);
+  TrashPeer& trashOf(uint16_t mdt);
   // While the event loop runs: who still has this may let go of it later. Nobody asks any more.
   void disconnect();
 

@@ -1,7 +1,5 @@
 #include "mds/maintenance/trees/tree_plan.h"
 
-#include <map>
-
 #include "mds/maintenance/trees/tree_walk.h"
 #include "mds/state/model/seals.h"
 #include "mds/state/namespace/inodes.h"
@@ -49,18 +47,6 @@ Result<TreePlan> planTreeStep(const View& view, const TreeStep& step, const Tree
       return planTreeRemoval(context);
   }
   return Errno(EINVAL);
-}
-
-void numberNewInodes(std::vector<TreeAction>& actions, const std::function<InodeId()>& newInode) {
-  std::map<InodeId, InodeId> numbers;
-  for (auto& action : actions) {
-    for (InodeId* inode : {&action.directory, &action.inode}) {
-      if (!isProvisional(*inode)) continue;
-      const auto [known, isFirstUse] = numbers.try_emplace(*inode);
-      if (isFirstUse) known->second = newInode();
-      *inode = known->second;
-    }
-  }
 }
 
 }  // namespace trainfs::mds

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -26,10 +27,22 @@ Result<TreePlan> planTreeStep(const View& view, const TreeStep& step, const Tree
                               const IsBusy& isBusy);
 
 // A plan gives its new inodes provisional numbers, which belong to no MDT.
+inline constexpr uint64_t kProvisionalInodes = uint64_t{0xffff} << 48;
 constexpr bool isProvisional(InodeId inode) {
-  return inode.birthMdt() == 0xffff;
+  return inode.value >= kProvisionalInodes;
 }
 // Replaces them. The leader must log the actions before it chooses any other number.
-void numberNewInodes(std::vector<TreeAction>& actions, const std::function<InodeId()>& newInode);
+template <typename Action>
+void numberNewInodes(std::vector<Action>& actions, const std::function<InodeId()>& newInode) {
+  std::map<InodeId, InodeId> numbers;
+  for (auto& action : actions) {
+    for (InodeId* inode : {&action.directory, &action.inode}) {
+      if (!isProvisional(*inode)) continue;
+      const auto [known, isFirstUse] = numbers.try_emplace(*inode);
+      if (isFirstUse) known->second = newInode();
+      *inode = known->second;
+    }
+  }
+}
 
 }  // namespace trainfs::mds

@@ -74,11 +74,13 @@ void encodeTreePage(const TreePage& page, rpc::Session::TreeStepResults::Builder
 }  // namespace
 
 TreeService::TreeService(const PolicyParts& parts, Log& log, NamesInFlight& names,
-                         PromisedInodes& promised, std::function<void()> pathsChanged)
+                         PromisedInodes& promised, TrashPolicy& trash,
+                         std::function<void()> pathsChanged)
     : parts_(parts),
       log_(log),
       names_(names),
       promised_(promised),
+      trash_(trash),
       pathsChanged_(std::move(pathsChanged)) {}
 
 kj::Promise<void> TreeService::serve(std::shared_ptr<Session> session, Call call) {
@@ -87,7 +89,8 @@ kj::Promise<void> TreeService::serve(std::shared_ptr<Session> session, Call call
   ++steps_;
   KJ_DEFER(--steps_);
   TreeUser user{.identity = decode(call.getParams().getIdentity()),
-                .isRestricted = session->access != nullptr};
+                .isRestricted = session->access != nullptr,
+                .removal = call.getParams().getIdentity().getRemoval()};
   if (session->access) session->access->mapIdentity(user.identity);
   const auto& key = session->actor.key;
   user.mayCreateDevices = user.isRoot() && !(key && key->hasPermissionsChecked());
@@ -99,6 +102,7 @@ kj::Promise<void> TreeService::serve(std::shared_ptr<Session> session, Call call
 kj::Promise<Result<TreePage>> TreeService::run(SessionId session, TreeStep step, TreeUser user) {
   if (featureLevels(*parts_.store.snapshot()).level < kLevelOwnedSnapshots)
     co_return Errno(EOPNOTSUPP);
+  if (auto wait = trash_.prepare(step.target)) co_await *std::move(wait);
   const IsBusy isBusy = [this](InodeId inode) {
     return promised_.has(inode) || parts_.leases.holds().isHeld(inode);
   };
@@ -175,6 +179,7 @@ kj::Promise<int> TreeService::commit(SessionId session, std::vector<TreeAction> 
                   .identity = user.identity,
                   .now = parts_.choices.now(),
                   .op = TreeOp{std::move(actions), user.isRestricted}};
+  command.trashing = trash_.decide(command.op, session, user.removal);
   ++stepsInLog_;
   KJ_DEFER(--stepsInLog_);
   const auto outcome = co_await log_.append(std::move(command));

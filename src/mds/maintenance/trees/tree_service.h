@@ -12,6 +12,7 @@
 #include "mds/coordination/multi_mdt/promised_inodes.h"
 #include "mds/coordination/sessions/names_in_flight.h"
 #include "mds/maintenance/policy/policy_parts.h"
+#include "mds/maintenance/policy/trash_policy.h"
 #include "mds/maintenance/trees/tree_plan.h"
 #include "mds/replica/log/log.h"
 
@@ -21,7 +22,7 @@ class TreeService {
  public:
   // `pathsChanged` runs after a step that may have removed a directory or changed its permissions.
   TreeService(const PolicyParts& parts, Log& log, NamesInFlight& names, PromisedInodes& promised,
-              std::function<void()> pathsChanged);
+              TrashPolicy& trash, std::function<void()> pathsChanged);
 
   using Call = capnp::CallContext<rpc::Session::TreeStepParams, rpc::Session::TreeStepResults>;
   kj::Promise<void> serve(std::shared_ptr<Session> session, Call call);
@@ -37,6 +38,7 @@ class TreeService {
   Log& log_;
   NamesInFlight& names_;
   PromisedInodes& promised_;
+  TrashPolicy& trash_;
   const std::function<void()> pathsChanged_;
   size_t steps_ = 0, stepsInLog_ = 0;
   kj::TimePoint lastPlanned_ = kj::origin<kj::TimePoint>();

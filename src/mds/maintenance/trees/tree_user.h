@@ -11,6 +11,7 @@ struct TreeUser {
   Identity identity;          // as the key maps it
   bool isRestricted = false;  // the key
   bool mayCreateDevices = false;
+  uint64_t removal = 0;  // see Identity in mds.capnp
 
   bool isRoot() const { return identity.uid == 0; }
   bool owns(const Attributes& inode) const { return isRoot() || inode.uid == identity.uid; }

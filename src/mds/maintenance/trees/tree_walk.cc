@@ -181,7 +181,7 @@ void TreeWalk::addCost(size_t bytes) {
 }
 
 InodeId TreeWalk::provisionalInode() {
-  return {(uint64_t{0xffff} << 48) | newInodes_++};
+  return {kProvisionalInodes | newInodes_++};
 }
 
 std::string TreeWalk::pathOf(const std::string& name) const {

@@ -41,6 +41,7 @@ struct ChangeRequest {
   uint64_t sequence = 0;
   Identity identity;
   Operation op;
+  uint64_t removal = 0;     // see Identity in mds.capnp
   uint64_t attachment = 0;  // of the session, over which it came
   std::chrono::steady_clock::time_point received = std::chrono::steady_clock::now();
 

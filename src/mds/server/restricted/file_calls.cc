@@ -16,6 +16,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "tiering/heat.h"
+#include "trainfs/protocol/trash.h"
 #include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::mds {
@@ -328,6 +329,16 @@ kj::Promise<void> RestrictedSession::treeStep(TreeStepContext context) {
   };
   KJ_REQUIRE(params.getTarget() != 0, "a step through a tree has no target");
   return check({"treeStep", {params.getTarget()}, rule, setError(context)});
+}
+
+// The step itself checks all that is below the anchor.
+kj::Promise<void> RestrictedSession::trashStep(TrashStepContext context) {
+  const InodeId anchor{context.getParams().getAnchor()};
+  const bool changes = context.getParams().getVerb() != static_cast<uint8_t>(TrashVerb::kList);
+  const auto rule = [changes, enters = mayEnter(anchor)](Inquiry& inquiry) {
+    return changes && inquiry.principal().key().readOnly ? kReadOnlyKey : enters(inquiry);
+  };
+  return check({"trashStep", anchor, rule, setError(context)});
 }
 
 RestrictedSession::Rule RestrictedSession::mayEnter(InodeId directory) {

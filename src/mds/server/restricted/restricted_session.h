@@ -71,6 +71,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> extendLayout(ExtendLayoutContext context) override;
   kj::Promise<void> cloneFile(CloneFileContext context) override;
   kj::Promise<void> treeStep(TreeStepContext context) override;
+  kj::Promise<void> trashStep(TrashStepContext context) override;
   kj::Promise<void> directoryTotals(DirectoryTotalsContext context) override;
   kj::Promise<void> restore(RestoreContext context) override;
   kj::Promise<void> bucketCall(BucketCallContext context) override;

@@ -11,6 +11,7 @@
 #include "manager.capnp.h"
 #include "mds/cluster/map/ost_figures.h"
 #include "mds/maintenance/totals/totals_service.h"
+#include "mds/maintenance/trash/trash_service.h"
 #include "mds/replica/log/generation.h"
 #include "mds/replica/net/wire.h"
 #include "mds/replica/raft/identity_keeper.h"
@@ -650,7 +651,8 @@ kj::Promise<void> MdsRpc::peer(PeerContext context) {
     context.getResults().setError(EINVAL);
   else
     context.getResults().setPeer(
-        makePeerRpc(leaderOf(core), core->cluster.mdts, core->crossMdt.participant, *core->totals));
+        makePeerRpc(leaderOf(core), core->cluster.mdts, core->crossMdt.participant, *core->totals,
+                    *core->trash));
   return kj::READY_NOW;
 }
 

@@ -7,6 +7,7 @@
 #include "mds/maintenance/buckets/bucket_service.h"
 #include "mds/maintenance/relocation/move_wire.h"
 #include "mds/maintenance/totals/totals_service.h"
+#include "mds/maintenance/trash/trash_service.h"
 #include "mds/maintenance/trees/tree_service.h"
 #include "mds/readers/touch.h"
 #include "mds/replica/net/wire.h"
@@ -41,6 +42,7 @@ class SessionRpc final : public rpc::Session::Server {
         relocation_(*core->relocation),
         trees_(*core->trees),
         totals_(*core->totals),
+        trash_(*core->trash),
         buckets_(*core->buckets),
         grantEras_(*core->grantEras),
         osts_(core->osts),
@@ -119,6 +121,12 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> treeStep(TreeStepContext context) override {
     auto inFlight = kj::heap<InFlight>(*this, Call::kExecute);
     co_await trees_.serve(session_, context);
+    inFlight->answered(context.getResults().getError());
+    requireLive();
+  }
+  kj::Promise<void> trashStep(TrashStepContext context) override {
+    auto inFlight = kj::heap<InFlight>(*this, Call::kExecute);
+    co_await trash_.serve(session_, context);
     inFlight->answered(context.getResults().getError());
     requireLive();
   }
@@ -253,6 +261,7 @@ class SessionRpc final : public rpc::Session::Server {
   RelocationServices& relocation_;
   TreeService& trees_;
   TotalsService& totals_;
+  TrashService& trash_;
   BucketService& buckets_;
   GrantEraService& grantEras_;
   OstTable& osts_;
@@ -300,7 +309,8 @@ kj::Promise<void> SessionRpc::execute(ExecuteContext context) {
   KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
   ChangeRequest request{.slot = params.getSlot(),
                         .sequence = params.getSequence(),
-                        .identity = decode(params.getIdentity())};
+                        .identity = decode(params.getIdentity()),
+                        .removal = params.getIdentity().getRemoval()};
   auto kind = std::min<size_t>(params.getOp().which(), Statistics::kChangesMax - 1);
   auto good = decode(params.getOp(), request);
   context.releaseParams();

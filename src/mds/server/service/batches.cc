@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "mds/coordination/leases/reserved_quota.h"
+#include "mds/maintenance/policy/trash_policy.h"
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/operations.h"
@@ -273,6 +274,7 @@ kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> sessio
                                                  BatchRequest request) {
   if (featureLevels(*parts_.store.snapshot()).level < featureLevelOfBatch(request.changes))
     co_return BatchReply{.error = EOPNOTSUPP};
+  if (auto wait = parts_.trash.prepare(request.changes)) co_await *std::move(wait);
   if (const auto access = session->access) {
     const auto check = access->beginCheck();
     while (!check->screen(request.changes)) co_await check->wait();
@@ -293,6 +295,7 @@ kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> sessio
   for (const auto& change : op.changes)
     if (change.kind == Kind::kReport) parts_.recovery.noteReport(change.report);
   command.op = std::move(op);
+  command.trashing = parts_.trash.decide(command.op, session->id, 0);
   ++session->batchesInLog;
   KJ_DEFER(--session->batchesInLog);
   const auto outcome = co_await parts_.log.append(std::move(command));

@@ -4,7 +4,9 @@
 
 #include "mds/cluster/replication/chain_follower.h"
 #include "mds/maintenance/buckets/bucket_service.h"
+#include "mds/maintenance/policy/trash_policy.h"
 #include "mds/maintenance/totals/totals_service.h"
+#include "mds/maintenance/trash/trash_service.h"
 #include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/maintenance/trees/tree_service.h"
 #include "mds/server/access/access_service.h"
@@ -89,6 +91,10 @@ std::function<PeerMdt&(uint16_t)> CrossMdtServices::peerFinder(uint16_t ownIndex
   };
 }
 
+TrashPeers CrossMdtServices::trashPeers() {
+  return [this](uint16_t mdt) -> TrashPeer& { return links.trashOf(mdt); };
+}
+
 Core::Core(const Parts& parts, ServerOptions options)
     : leader(parts.store, parts.readers, parts.log, parts.network.timer, parts.statistics,
              std::move(options)),
@@ -111,6 +117,7 @@ Core::Core(const Parts& parts, ServerOptions options)
       activity(std::make_unique<ActivityState>(
           leader.timer.now(), systemRandom(),
           [this](uint64_t session) { return clients.sessions.find({session}) != nullptr; })),
+      trashPolicy(std::make_unique<TrashPolicy>(policyParts(), crossMdt.trashPeers())),
       accessReports(leader.log, [this] { return mutations.choices.now(); }, leader.timer),
       operations(
           {leader.store,       leader.log,         mutations.choices,    osts,
@@ -118,13 +125,18 @@ Core::Core(const Parts& parts, ServerOptions options)
            upkeep.glimpse,     upkeep.truncations, upkeep.recovery,      upkeep.reaper,
            cluster.mdts,       crossMdt.promised,  crossMdt.coordinator, crossMdt.participant,
            leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks,
-           leader.readers,     accessReports}),
+           leader.readers,     accessReports,      *trashPolicy}),
       trees(std::make_unique<TreeService>(policyParts(), leader.log, mutations.names,
-                                          crossMdt.promised,
+                                          crossMdt.promised, *trashPolicy,
                                           [this] { operations.notePathChange(); })),
       totals(std::make_unique<TotalsService>(
           policyParts(), crossMdt.peerFinder(leader.mdtIndex),
           [this](uint16_t mdt) -> TotalsPeer& { return crossMdt.links.totalsOf(mdt); })),
+      trash(std::make_unique<TrashService>(
+          policyParts(),
+          TrashService::Parts{leader.log, *trashPolicy, crossMdt.promised, crossMdt.coordinator,
+                              upkeep.recovery},
+          crossMdt.trashPeers())),
       buckets(std::make_unique<BucketService>(policyParts(), mutations.names, crossMdt.promised,
                                               relocation->tiers, leader.statistics)) {
   connectServices();
@@ -163,6 +175,9 @@ void Core::connectServices() {
     clients.leases.holds().add(session, directory);
     clients.leases.holds().noteReserved(directory, {&DirectoryHolds::kAnyOwner, 1});
   }
+  mutations.commands.decideTrashingBy([this](const Command& command) {
+    return trashPolicy->decide(command.op, command.session, 0);
+  });
   upkeep.truncations.onSizeToBeAsked([this] { upkeep.recovery.kick(); });
 }
 

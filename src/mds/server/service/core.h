@@ -44,6 +44,8 @@ class KeyService;
 struct PolicyParts;
 struct RelocationServices;
 class TotalsService;
+class TrashPolicy;
+class TrashService;
 class TreeService;
 
 // The sessions of clients, and the locks and delegations that they hold.
@@ -99,6 +101,7 @@ class CrossMdtServices {
 
   // Finds this MDT or another by its index.
   std::function<PeerMdt&(uint16_t)> peerFinder(uint16_t ownIndex);
+  TrashPeers trashPeers();
 
   QuotaExchange quotas;
   MdtLinks links;
@@ -136,10 +139,12 @@ class Core final {
   const std::unique_ptr<GrantEraService> grantEras;
   const std::unique_ptr<KeyService> keys;
   const std::unique_ptr<ActivityState> activity;
+  const std::unique_ptr<TrashPolicy> trashPolicy;
   AccessReports accessReports;
   Operations operations;
   const std::unique_ptr<TreeService> trees;
   const std::unique_ptr<TotalsService> totals;
+  const std::unique_ptr<TrashService> trash;
   const std::unique_ptr<BucketService> buckets;
 
  private:

@@ -7,6 +7,7 @@
 
 #include "mds/coordination/leases/outdated.h"
 #include "mds/coordination/leases/reserved_quota.h"
+#include "mds/maintenance/policy/trash_policy.h"
 #include "mds/maintenance/relocation/write_pauses.h"
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/maintenance/trees/snapshot_rules.h"
@@ -228,6 +229,7 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
   if (auto wait = checkSnapshots(state)) co_await *std::move(wait);
   if (reply.error != 0) co_return;
   if (auto wait = fetchPathForTiers(request.op)) co_await *std::move(wait);
+  if (auto wait = parts_.trash.prepare(request.op)) co_await *std::move(wait);
   reply.error = unloggedError(request, *session);
   if (reply.error != 0) co_return;
 
@@ -441,6 +443,7 @@ int Operations::submit(const Session& session, ChangeRequest& request, Submitted
                   .identity = std::move(request.identity),
                   .now = parts_.choices.now(),
                   .op = std::move(request.op)};
+  command.trashing = parts_.trash.decide(command.op, session.id, request.removal);
   auto change = joint  ? parts_.coordinator.run({std::move(command), mdt, std::move(keepOpen), meant})
                 : cuts ? parts_.truncations.run(std::move(command))
                 : reportsAccess ? parts_.accessReports.append(std::move(command))

@@ -34,6 +34,7 @@ namespace trainfs::mds {
 class AccessReports;
 class ChangeCheck;
 class TierService;
+class TrashPolicy;
 class WritePauses;
 
 // Files of one directory page that are glimpsed at the same time.
@@ -119,6 +120,7 @@ class Operations {
     LockService& locks;
     Readers& readers;
     AccessReports& accessReports;
+    TrashPolicy& trash;
   };
   explicit Operations(const Parts& parts) : parts_(parts) {}
 

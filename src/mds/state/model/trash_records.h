@@ -93,8 +93,8 @@ struct RemovedName {
 struct KeptInode {
   uint32_t references = 0;
   uint64_t lastRemoval = 0;
-  uint32_t holder = 0;   // the user who made that removal
-  InodeId restoredAs;    // the inode that a restore has made of it
+  uint32_t holder = 0;  // the user who made that removal
+  InodeId restoredAs;   // the inode that a restore has made of it
   TrashActor restorer;
   bool dropsOrigin = false;  // its object has left the bucket, or was replaced there
   DirectoryStripes stripes;  // of a directory

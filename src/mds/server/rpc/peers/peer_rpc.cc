@@ -2,6 +2,8 @@
 
 #include <kj/debug.h>
 
+#include <algorithm>
+
 #include "mds/replica/net/wire.h"
 #include "mds/server/rpc/leader_rpc.h"
 #include "mds/state/model/command_record.h"
@@ -11,8 +13,13 @@ namespace {
 
 class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
  public:
-  PeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant, TotalsPeer& totals)
-      : LeaderRpc(std::move(leader)), mdts_(mdts), participant_(participant), totals_(totals) {}
+  PeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant, TotalsPeer& totals,
+          TrashPeer& trash)
+      : LeaderRpc(std::move(leader)),
+        mdts_(mdts),
+        participant_(participant),
+        totals_(totals),
+        trash_(trash) {}
 
   kj::Promise<void> seeName(SeeNameContext context) override {
     auto params = context.getParams();
@@ -151,17 +158,48 @@ class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
     for (size_t i = 0; i < status.awaited.size(); ++i) awaited.set(i, status.awaited[i].value);
   }
 
+  kj::Promise<void> walkTrash(WalkTrashContext context) override {
+    const auto result =
+        co_await trash_.walkTrash(decodeTrashWalkPart(text(context.getParams().getPart())));
+    context.getResults().setError(result.errnoOrZero());
+    if (result) context.getResults().setResult(bytes(encodeTrashWalkResult(*result)));
+  }
+
+  kj::Promise<void> seeKept(SeeKeptContext context) override {
+    const auto facts = co_await trash_.seeKept({context.getParams().getInode()});
+    context.getResults().setKept(bytes(encodeKeptFacts(facts)));
+  }
+
+  kj::Promise<void> purgeTrash(PurgeTrashContext context) override {
+    auto command = decodeCommand(text(context.getParams().getCommand()));
+    auto* op = std::get_if<TrashOp>(&command.op);
+    const auto purges = [](const TrashAction& each) {
+      return each.kind <= TrashAction::kPurgeIfEmpty;
+    };
+    KJ_REQUIRE(op != nullptr && std::ranges::all_of(op->actions, purges),
+               "the command is not a purge");
+    const Status purged = co_await trash_.purgeTrash(std::move(*op));
+    context.getResults().setError(purged.errnoOrZero());
+  }
+
+  kj::Promise<void> bypassesTrash(BypassesTrashContext context) override {
+    const auto params = context.getParams();
+    const bool bypasses = co_await trash_.bypassesTrash({params.getDirectory()}, params.getHash());
+    context.getResults().setBypasses(bypasses);
+  }
+
  private:
   MdtTable& mdts_;
   Participant& participant_;
   TotalsPeer& totals_;
+  TrashPeer& trash_;
 };
 
 }  // namespace
 
 rpc::MdtPeer::Client makePeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant,
-                                 TotalsPeer& totals) {
-  return kj::heap<PeerRpc>(std::move(leader), mdts, participant, totals);
+                                 TotalsPeer& totals, TrashPeer& trash) {
+  return kj::heap<PeerRpc>(std::move(leader), mdts, participant, totals, trash);
 }
 
 }  // namespace trainfs::mds

@@ -1,6 +1,7 @@
 #include "mds/state/namespace/trash/revival.h"
 
 #include <kj/debug.h>
+#include <linux/fs.h>
 
 #include <utility>
 
@@ -117,6 +118,9 @@ InodeRecord revivedRecord(const InodeRecord& source, const RevivalPart& part, Ti
   attributes.inode = part.inode;
   attributes.links = record.isDirectory() ? 2 : 1;
   attributes.flags &= ~(kInodeMarks & ~uint32_t{kBypassesTrash});
+  // As a copy would, a directory passes on the project of the place that it comes to.
+  if (attributes.project != part.project && record.isDirectory())
+    attributes.flags |= FS_PROJINHERIT_FL;
   attributes.project = part.project;
   attributes.ctime = now;
   record.parent = part.place.first;
