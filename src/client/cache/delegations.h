@@ -2,6 +2,7 @@
 // whole. Any thread.
 #pragma once
 
+#include <memory>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
@@ -42,20 +43,29 @@ class Delegations {
       shard.inodes.insert(std::move(directory));
     }
   }
-  std::vector<InodeId> inodesOf(InodeId directory) const {
+  // The inodes that a recall of the directory covers. While the result lives, a further recall
+  // covers them too, although they have left the delegation.
+  using Recalled = std::shared_ptr<const std::vector<InodeId>>;
+  Recalled recall(InodeId directory) {
     Shard& shard = shards_.of(directory);
     const MutexLock lock(shard.mutex);
-    auto found = shard.inodes.find(directory);
-    if (found == shard.inodes.end()) return {};
-    return {found->second.begin(), found->second.end()};
+    std::erase_if(shard.recalled, [](const auto& each) { return each.second.expired(); });
+    const auto inodes = std::make_shared<std::vector<InodeId>>();
+    const auto kept = shard.inodes.find(directory);
+    if (kept != shard.inodes.end()) inodes->assign(kept->second.begin(), kept->second.end());
+    if (const Recalled earlier = std::exchange(shard.recalled[directory], inodes).lock())
+      for (const InodeId inode : *earlier)
+        if (kept == shard.inodes.end() || !kept->second.contains(inode)) inodes->push_back(inode);
+    return inodes;
   }
 
  private:
   struct Shard {
     Mutex mutex;
     ByDirectory inodes GUARDED_BY(mutex);
+    std::unordered_map<InodeId, Recalled::weak_type> recalled GUARDED_BY(mutex);
   };
-  mutable Stripes<Shard> shards_;  // by directory
+  Stripes<Shard> shards_;  // by directory
 };
 
 }  // namespace trainfs::client

@@ -446,7 +446,8 @@ Inodes::Stale Inodes::recall(const std::vector<Recall>& recalls) {
     if (what == Kept::kData) stale.data.push_back(inode);
     if (what == Kept::kDirectory) {
       directoriesRecalledAt_ = tick();
-      std::ranges::copy(delegations_.inodesOf(inode), std::back_inserter(stale.data));
+      stale.directories.push_back(delegations_.recall(inode));
+      std::ranges::copy(*stale.directories.back(), std::back_inserter(stale.data));
       std::ranges::copy(openUnnoticed(), std::back_inserter(stale.data));
       if (auto above = parentElsewhere(inode); above != kNoInode) recallNames(above, {}, stale);
     }

@@ -137,6 +137,9 @@ class Inodes {
     std::vector<InodeId> data;        // these and attributes
     std::vector<StaleName> names;
     bool allNames = false;
+    // Keep these until the upper cache has dropped `data`. The MDS repeats a recall on a new
+    // connection, and the reply to that must cover the same inodes.
+    std::vector<Delegations::Recalled> directories;
   };
   Stale recall(const std::vector<Recall>& recalls);
   // An answer has left an inode without a delegation: the kernel must forget it.

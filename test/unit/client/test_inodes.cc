@@ -322,6 +322,21 @@ TEST_CASE("what is recalled is not relied on, also if its answer is still on its
   CHECK(inodes.take(*inode, fileNode(10), inodes.now()).current);
 }
 
+TEST_CASE("a repeated recall of a directory covers the inodes of the unfinished one", "[client]") {
+  Inodes inodes;
+  const std::vector<Recall> directory = {{Kept::kDirectory, kRootInode}};
+  const auto inode = inodes.obtain(kFile);
+  inodes.take(*inode, fileNode(10), inodes.now());
+  auto unfinished = inodes.recall(directory);
+  for (int connection = 0; connection < 2; ++connection) {
+    unfinished = inodes.recall(directory);
+    CHECK(unfinished.data == std::vector{kFile});
+  }
+  CHECK(inodes.recall({{Kept::kDirectory, InodeId{99}}}).data.empty());
+  unfinished = {};
+  CHECK(inodes.recall(directory).data.empty());
+}
+
 TEST_CASE("what was recalled of an inode that is not here yet is not believed later", "[client]") {
   Inodes inodes;
   auto askedAt = inodes.now();
