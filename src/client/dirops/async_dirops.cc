@@ -380,7 +380,8 @@ void AsyncDirops::beginHold(InodeId id, Directory& directory) {
   ++active_;
 }
 
-// The MDS must have the directory, with its present attributes.
+// The MDS must have the directory, with its present attributes. The queue of an evicted session
+// must have failed: a new change would miss those losses in its checks, or be cancelled with them.
 void AsyncDirops::ask(InodeId id, Directory& directory) {
   if (std::exchange(directory.asking, true)) return;
   if (directory.owner)
@@ -394,8 +395,10 @@ void AsyncDirops::ask(InodeId id, Directory& directory) {
     granted(id, std::move(grant), *waiters);
   };
   inbox_.post([this, wanted, answer = std::move(answer)] {
-    queue_.afterEntry(wanted.directory, {},
-                      [this, wanted, answer] { inbox_.put(makeHoldRequest(wanted, answer)); });
+    queue_.afterLost(wanted.directory.birthMdt(), [this, wanted, answer] {
+      queue_.afterEntry(wanted.directory, {},
+                        [this, wanted, answer] { inbox_.put(makeHoldRequest(wanted, answer)); });
+    });
   });
 }
 

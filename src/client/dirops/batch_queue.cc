@@ -310,6 +310,14 @@ void BatchQueue::afterAll(Next next) {
   afterLanes(0, std::move(next));
 }
 
+void BatchQueue::afterLost(uint16_t mdt, Next next) {
+  std::unique_lock lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  if (lane.lost > lane.settled) return void(lane.waiters.emplace(lane.lost, std::move(next)));
+  lock.unlock();
+  next();
+}
+
 void BatchQueue::afterLanes(uint16_t firstMdt, Next next) {
   std::unique_lock lock(mutex_);
   const auto busy = std::find_if(lanes_.lower_bound(firstMdt), lanes_.end(), [](const auto& each) {

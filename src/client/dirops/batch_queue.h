@@ -93,6 +93,8 @@ class BatchQueue {
   void afterEntry(InodeId directory, std::string_view name, Next next);
   void afterMdt(uint16_t mdt, Next next);
   void afterAll(Next next);
+  // Runs `next` when the ledger has all changes that were lost with an earlier session.
+  void afterLost(uint16_t mdt, Next next);
 
   // For a request that has not waited for a directory, but whose reply describes it. Take `mark`
   // before the request is sent.
