@@ -234,7 +234,13 @@ bool Process::rename(const Name& from, const Name& to, unsigned flags) {
   if (exchanges) model_.noteName(*replaced, from.directory);
   call.buildsOnEntriesOf(from.directory);
   call.buildsOnEntriesOf(to.directory);
-  const auto stored = node().facts().cluster.servers.entry(to.directory, to.name);
+  Servers& servers = node().facts().cluster.servers;
+  // A rename fails for the inode that has the old name on the MDS, whichever one the caller saw.
+  if (const auto named = servers.entry(from.directory, from.name); !isKnown && named)
+    call.mayReport(Row::kRename, [&](const Change& change) {
+      return model_.isAtOrBelow(change.fact.inode, *named);
+    });
+  const auto stored = servers.entry(to.directory, to.name);
   if (error == 0 && !isKnown && (!stored || *stored != moved)) return true;
   call.publishes(target, moved, [=, &model = model_](const Change& change) {
     return model.isAtOrBelow(change.fact.inode, moved) ||

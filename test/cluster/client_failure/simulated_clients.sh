@@ -8,6 +8,7 @@ sim=$build/test/client_sim/client_sim
 "$sim" --seed 125320 # A session is evicted while the batch that creates a written file is in the log.
 "$sim" --seed 169612 # The MDS repeats the recall of a directory while the first waits for a size report.
 "$sim" --seed 181435 # A new session links a file before the last batch of the evicted one has failed.
+"$sim" --seed 160122 # A rename reports the loss of the file that a lost rename has left under its name.
 
 # A seed repeats every step and random choice, which the digest covers, and also by itself.
 "$sim" --seed "$seed" --seeds 30 --trace >"$WORK/first"
