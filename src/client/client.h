@@ -15,6 +15,7 @@
 #include "client/base/alarms.h"
 #include "client/base/idle_gate.h"
 #include "client/base/outstanding.h"
+#include "client/base/removal_numbers.h"
 #include "client/base/statistics.h"
 #include "client/cache/coherence.h"
 #include "client/cache/data_tags.h"
@@ -95,6 +96,7 @@ class Client final : private MdsEvents {
   LostChanges& lostChanges() { return lostChanges_; }
   MappedWrites& mappedWrites() { return mappedWrites_; }
   AbandonedChanges& abandonedChanges() { return abandonedChanges_; }
+  RemovalNumbers& removalNumbers() { return removalNumbers_; }
   Alarms& alarms() { return alarms_; }
   // Recalls that are not answered yet.
   Outstanding& recalls() { return recalls_; }
@@ -186,6 +188,7 @@ class Client final : private MdsEvents {
   IdleGate idleGate_;
   DataTags dataTags_;
   AbandonedChanges abandonedChanges_;
+  RemovalNumbers removalNumbers_;
   Alarms alarms_;
   Outstanding recalls_, inheritedCaches_;
   std::unique_ptr<ChainDemand> demand_;

@@ -34,7 +34,7 @@ endforeach
 # The client library: all that a program needs to use a file system without a mount.
 client_core_lib = static_library('client_core',
   'client.cc', 'invariants.cc', 'unmount.cc', 'base/abandoned_changes.cc', 'base/buffer_pool.cc', 'base/mount_key.cc',
-  'base/idle_gate.cc',
+  'base/idle_gate.cc', 'base/removal_numbers.cc',
   'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc', 'base/timed_queue.cc',
   client_core_sources, client_heat_sources, client_activity_sources,
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])

@@ -48,6 +48,7 @@ class RecordFile;
 struct Identity {
   uint32_t uid = 0, gid = 0;
   std::vector<uint32_t> groups;
+  uint64_t removal = 0;  // see RemovalNumbers; only in a request that may remove a name
 };
 
 struct Node {

@@ -183,6 +183,7 @@ Outcome decodeOutcome(rpc::Reply::Reader reader) {
 void encodeIdentity(const Identity& identity, rpc::Identity::Builder builder) {
   builder.setUid(identity.uid);
   builder.setGid(identity.gid);
+  builder.setRemoval(identity.removal);
   auto groups = builder.initGroups(identity.groups.size());
   for (uint32_t i = 0; i < identity.groups.size(); ++i) groups.set(i, identity.groups[i]);
 }

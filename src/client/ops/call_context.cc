@@ -7,6 +7,10 @@ namespace trainfs::client {
 CallContext::CallContext(Client& client, Identity identity, uint32_t umask)
     : client_(client), identity_(std::move(identity)), umask_(umask) {}
 
+uint64_t CallContext::removalNumber(bool removes) const {
+  return client_.removalNumbers().numberOf({processId(), identity_.uid}, BootClock::now(), removes);
+}
+
 void CallContext::giveUp() {
   std::function<void()> hook;
   {

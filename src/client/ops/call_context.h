@@ -35,6 +35,8 @@ class CallContext {
   // For the few operations that depend on the groups, since a mount has to read them from /proc. An
   // operation makes its first call of this before it returns to its caller.
   virtual Identity identityWithGroups() { return identity_; }
+  // The caller's number from RemovalNumbers. `removes` is false if the call may remove nothing.
+  uint64_t removalNumber(bool removes = true) const;
 
   // These decide who is told of a lost change. 0: unknown.
   virtual int processId() const { return 0; }

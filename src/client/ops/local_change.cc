@@ -86,6 +86,7 @@ std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& ide
   change.name = candidate->name;
   change.uid = rights.identity().uid;
   change.gid = rights.identity().gid;
+  change.removal = identity.removal;
   local.change_ = std::move(change);
   const bool planned = candidate->create != nullptr ? local.planCreate(*candidate->create)
                                                     : local.planRemoval(candidate->name);

@@ -205,6 +205,8 @@ bool LocalRename::readFile(Plan& plan, InodeId id, uint32_t links) {
 
 std::optional<Outcome> LocalRename::queue(Plan& plan) {
   const InodeId replaced = plan.change.replaced;
+  if (replaced != kNoInode || plan.change.unlinksFile())
+    plan.change.removal = call_->removalNumber();
   const auto time = client_.mds().asyncDirops()->rename(plan.tickets, std::move(plan.change));
   if (!time) return std::nullopt;
   plan.node.attributes.ctime = *time;

@@ -265,7 +265,9 @@ Task<> runRemoval(CallPtr call, Op op, Answer<Done> answer) {
 
   const Instant askedAt = client.inodes().now();
   Mutation mutation(call);
-  const Result<Outcome> outcome = co_await mutation.execute(call->identity(), std::move(op));
+  Identity remover = call->identity();
+  remover.removal = call->removalNumber();
+  const Result<Outcome> outcome = co_await mutation.execute(std::move(remover), std::move(op));
   if (!outcome) co_return answer(outcome.error());
   updateCachesAfterUnlink(client, *outcome, askedAt);
   answer(Done{});
@@ -299,7 +301,10 @@ Task<> runRename(CallPtr call, RenameOp op, Answer<Done> answer) {
 
   const Instant askedAt = client.inodes().now();
   Mutation mutation(call);
-  const auto outcome = co_await mutation.execute(call->identity(), op);
+  Identity renamer = call->identity();
+  if (!op.exchange && !op.noReplace) renamer.removal = call->removalNumber(/*removes=*/false);
+  const auto outcome = co_await mutation.execute(std::move(renamer), op);
+  if (outcome && outcome->removed != kNoInode) call->removalNumber();  // ends the pause
   if (outcome) updateCachesAfterRename(client, op, *outcome, askedAt);
   answerRename(*call, op, outcome, answer);
 }

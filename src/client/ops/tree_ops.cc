@@ -50,7 +50,9 @@ class TreeStepRun : public std::enable_shared_from_this<TreeStepRun> {
       : call_(std::move(call)),
         caller_(call_->identity().uid == 0 ? call_->identity() : call_->identityWithGroups()),
         step_(std::move(step)),
-        answer_(std::move(answer)) {}
+        answer_(std::move(answer)) {
+    if (step_.work == TreeWork::kRemove) caller_.removal = call_->removalNumber();
+  }
 
   void takeStep() {
     auto question = makeQuestion<TreePage>(
@@ -109,7 +111,7 @@ class TreeStepRun : public std::enable_shared_from_this<TreeStepRun> {
   }
 
   const CallPtr call_;
-  const Identity caller_;
+  Identity caller_;
   TreeStep step_;
   const Answer<TreePage> answer_;
   TreePage sum_;
