@@ -19,6 +19,7 @@ fuzz_targets = {
   'jsonl': tfs_dep,
   'config': base,
   'values': base,
+  'trash_message': base,
   'target_file': base,
   'mount_options': [fuse_support_dep, declare_dependency(sources: files('../../tools/mount/retry_options.cc'),
     include_directories: include_directories('../../tools'))],

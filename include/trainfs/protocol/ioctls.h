@@ -7,6 +7,7 @@
 #include <cstdint>
 
 #include "trainfs/protocol/directory_totals.h"
+#include "trainfs/protocol/trash.h"
 #include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::client {
@@ -39,7 +40,7 @@ inline constexpr unsigned kChangeMarks = _IOW('t', 0x7a, MarkRequest);
 // On a directory: its InodeMark bits.
 inline constexpr unsigned kGetMarks = _IOR('t', 0x7b, uint32_t);
 
-// On a directory: returns a secret that names it in kTreeStep.
+// On a directory: returns a secret that names it in kTreeStep and kTrashStep.
 inline constexpr unsigned kOfferDirectory = _IOR('t', 0x7d, uint64_t);
 // Setting this attribute of the directory to that secret lets steps change the tree. It is not
 // stored. EOPNOTSUPP: the caller has to use ordinary calls.
@@ -84,5 +85,23 @@ struct BucketCall {
   std::array<char, 8184> message = {};
 };
 inline constexpr unsigned kBucketCall = _IOWR('t', 0x82, BucketCall);
+
+// Setting this attribute of a directory to the secret of its offer lets steps restore and empty the
+// trash below it. It is not stored. For a name in `system.`, the kernel checks that the mount is
+// writable, but not the mode of the directory.
+inline constexpr const char* kAllowTrashChangesXattr = "system.trainfs.allow-trash-changes";
+
+// On the anchor: Session.trashStep in mds.capnp, with the caller's identity.
+// EBADF: the offer is unknown; make it again. EBUSY: the step could pass through a mount on top.
+// EPERM: user 0 lacks the capabilities of root. EOPNOTSUPP: the feature level is too low.
+struct TrashCall {
+  uint64_t offer = 0;  // of the anchor; kList needs none
+  TrashVerb verb = TrashVerb::kList;
+  std::array<uint8_t, 3> reserved = {};
+  uint32_t messageBytes = 0;  // of a TrashRequest, which the reply replaces with a TrashPage
+  std::array<char, kTrashMessageBytesMax> message = {};
+};
+static_assert(sizeof(TrashCall) == 16'144, "the size is part of the ioctl's number");
+inline constexpr unsigned kTrashStep = _IOWR('t', 0x83, TrashCall);
 
 }  // namespace trainfs::client

@@ -90,6 +90,7 @@ class KjMdsClient final : public MdsClient {
   bool writesBehind() const override {
     return options_.allowsWriteBehind && thread_.hasWriteBehind();
   }
+  uint64_t trashSeconds() const override { return thread_.trashSeconds(); }
 
   void call(std::unique_ptr<MdsCall> call) override { inbox_.put(std::move(call)); }
 

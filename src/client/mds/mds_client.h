@@ -315,6 +315,8 @@ class MdsClient {
   // The file system's parameter write-behind is set, and this mount has not opted out. It can
   // change at any time. Any thread; takes no lock.
   virtual bool writesBehind() const { return false; }
+  // The file system's parameter trash; 0: it is off. Likewise.
+  virtual uint64_t trashSeconds() const { return 0; }
   // Null if the mount can make no local changes.
   virtual AsyncDirops* asyncDirops() { return nullptr; }
   // Runs `next` when this client's local changes of the inode or its entries are durable, or have

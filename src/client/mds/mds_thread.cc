@@ -111,6 +111,7 @@ void MdsThread::noteParameters(const ClusterMap& map) {
   if (hasWriteBehind_.exchange(isOn) != isOn && options_.allowsWriteBehind)
     spdlog::info("write-behind is {}", isOn ? "on" : "off");
   hasQueuedRenames_ = map.config.valueOf(kQueuedRenames, 0) != 0;
+  trashSeconds_ = map.config.valueOf(kTrash, 0);
 }
 
 void MdsThread::noteEnded() {

@@ -31,6 +31,7 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   // The file system's parameter write-behind. False until MDT0 has sent its cluster map.
   bool hasWriteBehind() const { return hasWriteBehind_.load(std::memory_order_relaxed); }
   bool hasQueuedRenames() const { return hasQueuedRenames_.load(std::memory_order_relaxed); }
+  uint64_t trashSeconds() const { return trashSeconds_.load(std::memory_order_relaxed); }
 
   // These run a function on the MDS thread.
   void post(std::function<void(MdsSessions&)> function) {
@@ -55,6 +56,7 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   MdsInbox& inbox_;
   Gathering gathering_;
   std::atomic<bool> hasWriteBehind_{false}, hasQueuedRenames_{false};
+  std::atomic<uint64_t> trashSeconds_{0};
 
   // Only the MDS thread uses these.
   MdsSessions* sessions_ = nullptr;

@@ -208,6 +208,8 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
   if (command == kOfferDirectory && outBytes == sizeof(uint64_t)) return offerDirectory(req, node);
   if (command == kTreeStep && inBytes == sizeof(TreeStepCall) && outBytes == inBytes)
     return stepThroughTree(req, in);
+  if (command == kTrashStep && inBytes == sizeof(TrashCall) && outBytes == inBytes)
+    return stepThroughTrash(req, node, in);
   if (command == kRevokeWriteGrants && inBytes == sizeof(uint32_t))
     return revokeWriteGrants(req, in);
   if (command == kGetTotals && inBytes == sizeof(TotalsCall) && outBytes == inBytes)

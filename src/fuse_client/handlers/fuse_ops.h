@@ -35,6 +35,8 @@ void controlClone(fuse_req_t req, unsigned command, fuse_file_info* file, const 
 // kOfferDirectory and kTreeStep.
 void offerDirectory(fuse_req_t req, fuse_ino_t node);
 void stepThroughTree(fuse_req_t req, const void* in);
+// kTrashStep.
+void stepThroughTrash(fuse_req_t req, fuse_ino_t node, const void* in);
 // kGetTotals and kIsCountedHere.
 void getDirectoryTotals(fuse_req_t req, fuse_ino_t node, const void* in);
 void checkCountedHere(fuse_req_t req, fuse_ino_t node, const void* in);
@@ -48,6 +50,8 @@ void revokeWriteGrants(fuse_req_t req, const void* in);
 // For kAllowChangesXattr. Returns an errno, or 0.
 class Request;
 int allowTreeChanges(Request& request, InodeId directory, std::string_view value);
+// The same for kAllowTrashChangesXattr.
+int allowTrashChanges(Request& request, InodeId directory, std::string_view value);
 // The caller sees the file system only through read-only mounts, as a container may. The kernel
 // does not check that for an ioctl, and does not say which mount one came through.
 bool hasOnlyReadOnlyMounts(Request& request);

@@ -1,4 +1,4 @@
-// FUSE handlers for the requests with which `tfs` has the MDS work on a whole tree.
+// FUSE handlers for the requests with which `tfs` has the MDS work on a whole tree or its trash.
 #include <linux/capability.h>
 
 #include <algorithm>
@@ -6,8 +6,12 @@
 #include <cstring>
 #include <memory>
 #include <span>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "base/mountinfo.h"
+#include "client/ops/trash_ops.h"
 #include "client/ops/tree_ops.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
@@ -24,8 +28,7 @@ std::vector<MountLine> mountsOf(int thread) {
 }
 
 // The MDS would pass through such a mount, even if it is a read-only view of the same directory.
-bool hasMountsOn(dev_t device, int thread) {
-  const auto mounts = mountsOf(thread);
+bool hasMountsOn(dev_t device, const std::vector<MountLine>& mounts) {
   return std::ranges::any_of(mounts, [&](const MountLine& below) {
     const bool isOwn = device == 0 ? below.type == kMountType : below.device == device;
     return isOwn && std::ranges::any_of(mounts, [&](const MountLine& above) {
@@ -59,6 +62,55 @@ Result<TreeStep> stepOfCall(const TreeStepCall& call, FuseMount& mount) {
   return step;
 }
 
+Result<ops::TrashStep> trashStepOfCall(const TrashCall& call, Request& request, InodeId anchor) {
+  if (call.verb > TrashVerb::kEmpty || call.messageBytes > call.message.size())
+    return Errno(EINVAL);
+  auto decoded = decodeTrashRequest({call.message.data(), call.messageBytes});
+  if (!decoded) return Errno(EINVAL);
+  auto& mount = request.mount();
+  const bool changes = call.verb != TrashVerb::kList;
+  if (mount.isSnapshot() || (changes && mount.isReadOnly())) return Errno(EROFS);
+  if (changes && !mount.directoryOffers().allowsTrashChanges(call.offer, anchor))
+    return Errno(EBADF);
+  // A key with a user or with root squash replaces user 0.
+  const bool isRoot = request.identity().uid == 0;
+  if (isRoot && !request.client().key().hasPermissionsChecked() &&
+      lacksRightsOfRoot(request.caller()))
+    return Errno(EPERM);
+  return ops::TrashStep{call.verb, anchor, *std::move(decoded),
+                        isRoot ? request.identity() : request.identityWithGroups()};
+}
+
+void takeTrashStep(const RequestPtr& request, const ops::TrashStep& step) {
+  const auto reply = [](Request& self, const std::string& page) {
+    const auto call = std::make_unique<TrashCall>();
+    call->messageBytes = page.copy(call->message.data(), call->message.size());
+    self.ioctlDone(std::as_bytes(std::span(call.get(), 1)));
+  };
+  ops::stepThroughTrash(request->client(), step, request->replyWith(reply));
+}
+
+// The mount table has paths, so this needs that of the anchor.
+void takeTrashStepBesideMounts(const RequestPtr& request, const ops::TrashStep& step,
+                               std::vector<MountLine> mounts) {
+  const auto proceed = [request, step, mounts = std::move(mounts)](const std::string& anchor) {
+    const auto meets = [&](const std::string& path) {
+      return meetsMountOnTop(mounts, request->mount().device(), anchor, path);
+    };
+    const std::string& to = step.request.to;
+    if (anchor.empty() || meets(step.request.path) || (!to.empty() && meets(to)))
+      return request->error(EBUSY);
+    takeTrashStep(request, step);
+  };
+  const InodeId root = request->client().inodes().root();
+  if (step.anchor == root) return proceed("/");
+  const auto onNames = [request, proceed](const Result<NamesPage>& page) {
+    if (!page) return request->error(page.error().code());
+    proceed(page->names.empty() ? "" : page->names.front().path);
+  };
+  request->client().mds().names(step.anchor, root, {}, onNames);
+}
+
 }  // namespace
 
 bool hasOnlyReadOnlyMounts(Request& request) {
@@ -80,7 +132,7 @@ int allowTreeChanges(Request& request, InodeId directory, std::string_view value
   uint64_t secret = 0;
   if (value.size() != sizeof secret) return EINVAL;
   std::memcpy(&secret, value.data(), sizeof secret);
-  if (hasMountsOn(request.mount().device(), request.caller()) ||
+  if (hasMountsOn(request.mount().device(), mountsOf(request.caller())) ||
       (request.identity().uid == 0 && lacksRightsOfRoot(request.caller())))
     return EOPNOTSUPP;
   return request.mount().directoryOffers().allowChanges(secret, directory) ? 0 : EBADF;
@@ -101,6 +153,25 @@ void stepThroughTree(fuse_req_t req, const void* in) {
     call->released = page->released;
     request->ioctlDone(std::as_bytes(std::span(call.get(), 1)));
   });
+}
+
+int allowTrashChanges(Request& request, InodeId directory, std::string_view value) {
+  uint64_t secret = 0;
+  if (value.size() != sizeof secret) return EINVAL;
+  std::memcpy(&secret, value.data(), sizeof secret);
+  return request.mount().directoryOffers().allowTrashChanges(secret, directory) ? 0 : EBADF;
+}
+
+void stepThroughTrash(fuse_req_t req, fuse_ino_t node, const void* in) {
+  const auto request = Request::begin(req);
+  const auto call = std::make_unique<TrashCall>();
+  std::memcpy(call.get(), in, sizeof *call);
+  const auto step = trashStepOfCall(*call, *request, inodeOf(req, node));
+  if (!step) return request->error(step.error().code());
+  if (step->verb == TrashVerb::kList) return takeTrashStep(request, *step);
+  auto mounts = mountsOf(request->caller());
+  if (!hasMountsOn(request->mount().device(), mounts)) return takeTrashStep(request, *step);
+  takeTrashStepBesideMounts(request, *step, std::move(mounts));
 }
 
 void revokeWriteGrants(fuse_req_t req, const void* in) {

@@ -62,6 +62,8 @@ void setxattr(fuse_req_t req, fuse_ino_t id, const char* name, const char* value
   auto request = Request::begin(req);
   if (std::string_view(name) == kAllowChangesXattr)
     return request->error(allowTreeChanges(*request, inodeOf(req, id), {value, size}));
+  if (std::string_view(name) == kAllowTrashChangesXattr)
+    return request->error(allowTrashChanges(*request, inodeOf(req, id), {value, size}));
   if (auto valid = ops::checkXattrName(name); !valid) return request->error(valid.error().code());
   SetXattrOp op{.inode = inodeOf(req, id),
                 .name = name,

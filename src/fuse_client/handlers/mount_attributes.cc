@@ -134,6 +134,10 @@ std::string features(FuseMount& mount) {
     line(text, "async_dirops", "yes", "where no other client works, from feature level 4 on");
   else
     line(text, "async_dirops", "no", "creates and unlinks wait for the MDS (see -o async_dirops)");
+  const uint64_t trashSeconds = client.mds().trashSeconds();
+  feature(text, "trash", trashSeconds != 0,
+          fmt::format("the MDS keeps what was removed for up to {} s", trashSeconds),
+          "the parameter trash is off");
   line(text, "writeback_cache", "no",
        "not used, because the kernel would ignore size changes by other clients");
   constexpr std::string_view kLocking[] = {"cluster-wide", "local to this mount",

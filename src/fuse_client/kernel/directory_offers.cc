@@ -29,4 +29,18 @@ InodeId DirectoryOffers::find(uint64_t secret, bool forChanges) {
   return isValid ? offer->directory : kNoInode;
 }
 
+bool DirectoryOffers::allowTrashChanges(uint64_t secret, InodeId directory) {
+  const MutexLock lock(mutex_);
+  const auto offer = std::ranges::find(offers_, secret, &Offer::secret);
+  if (offer == offers_.end() || offer->directory != directory) return false;
+  offer->allowsTrashChanges = true;
+  return true;
+}
+
+bool DirectoryOffers::allowsTrashChanges(uint64_t secret, InodeId directory) {
+  const MutexLock lock(mutex_);
+  const auto offer = std::ranges::find(offers_, secret, &Offer::secret);
+  return offer != offers_.end() && offer->directory == directory && offer->allowsTrashChanges;
+}
+
 }  // namespace trainfs::client

@@ -1,5 +1,5 @@
-// The directories that callers have named for kTreeStep. An ioctl cannot pass a descriptor, so a
-// caller proves with a secret that it has had the directory open. Thread-safe.
+// The directories that callers have named for kTreeStep and kTrashStep. An ioctl cannot pass a
+// descriptor, so a caller proves with a secret that it has had the directory open. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -18,13 +18,16 @@ class DirectoryOffers {
   bool allowChanges(uint64_t secret, InodeId directory);
   // kNoInode: there is no such offer.
   InodeId find(uint64_t secret, bool forChanges);
+  // The caller has the directory open on a writable mount. False: that is not its offer.
+  bool allowTrashChanges(uint64_t secret, InodeId directory);
+  bool allowsTrashChanges(uint64_t secret, InodeId directory);
 
  private:
   static constexpr size_t kOffersMax = 4096;  // the oldest are forgotten, and then made again
   struct Offer {
     uint64_t secret;
     InodeId directory;
-    bool allowsChanges = false;
+    bool allowsChanges = false, allowsTrashChanges = false;
   };
   Mutex mutex_;
   std::deque<Offer> offers_ GUARDED_BY(mutex_);  // the newest first

@@ -1,5 +1,6 @@
 #include "fuse_client/mount/mount_table.h"
 
+#include <algorithm>
 #include <fstream>
 
 #include "mounting/fstab.h"
@@ -15,7 +16,28 @@ std::optional<MountLine> lastMountWith(std::string MountLine::* field, const std
   return found;
 }
 
+// With these, a path is at or below another if it starts with that one.
+std::string withFinalSlash(const std::string& path) {
+  return path.ends_with('/') ? path : path + "/";
+}
+
 }  // namespace
+
+bool meetsMountOnTop(const std::vector<MountLine>& mounts, dev_t device, const std::string& anchor,
+                     const std::string& path) {
+  const std::string top = withFinalSlash(anchor), walked = withFinalSlash(top + path);
+  return std::ranges::any_of(mounts, [&](const MountLine& own) {
+    if (device == 0 ? own.type != kMountType : own.device != device) return false;
+    const std::string root = withFinalSlash(own.root), point = withFinalSlash(own.mountPoint);
+    return top.starts_with(root) && std::ranges::any_of(mounts, [&](const MountLine& above) {
+             if (above.parentId != own.id || !above.mountPoint.starts_with(point)) return false;
+             const auto covered = withFinalSlash(root + above.mountPoint.substr(point.size()));
+             // The caller has the anchor open, so a mount at or above it hides nothing.
+             return covered.size() > top.size() &&
+                    (walked.starts_with(covered) || covered.starts_with(walked));
+           });
+  });
+}
 
 std::optional<MountLine> mountAt(const std::string& mountPoint) {
   return lastMountWith(&MountLine::mountPoint, mountPoint);

@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/mountinfo.h"
 
@@ -14,6 +15,12 @@ inline constexpr const char* kMountType = "fuse.trainfs";
 std::optional<MountLine> mountAt(const std::string& mountPoint);
 // The mount that an open file lies on.
 std::optional<MountLine> mountOf(int fd);
+
+// True if a walk from `anchor` to `path`, or through the tree at `path`, could meet a mount that is
+// on top of the trainfs mount with that device (0: any). `anchor` is an absolute path within that
+// file system, as MountLine::root is, and `path` is relative to it. Pure.
+bool meetsMountOnTop(const std::vector<MountLine>& mounts, dev_t device, const std::string& anchor,
+                     const std::string& path);
 
 // The options that fstab(5) has for it, empty if it does not name it. $LIBMOUNT_FSTAB counts as for
 // mount(8).
