@@ -66,6 +66,7 @@ man_pages = [
   'tfs-stats.1',
   'tfs-tier.1',
   'tfs-top.1',
+  'tfs-trash.1',
   'tfs-unpack.1',
   'tfs-upgrade.1',
   'tfs-warmup.1',

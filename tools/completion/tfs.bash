@@ -67,6 +67,7 @@ _tfs() {
       mirror) [ "$COMP_CWORD" = 2 ] && words=(create extend split verify resync) ;;
       tier) [ "$COMP_CWORD" = 2 ] && words=(status plan pin unpin load show clear) ;;
       snapshot) [ "$COMP_CWORD" = 2 ] && words=(create list diff restore delete schedule schedules unschedule run) ;;
+      trash) [ "$COMP_CWORD" = 2 ] && words=(list restore empty exclude include) ;;
       backup) [ "$COMP_CWORD" = 2 ] && words=(plan run list adopt release verify restore prove) ;;
       recover) [ "$COMP_CWORD" = 2 ] && words=(restore report discard) ;;
       qos) [ "$COMP_CWORD" = 2 ] && words=(set list clear) ;;

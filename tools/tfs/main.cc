@@ -17,6 +17,7 @@
 #include "tfs/doctor/doctor.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/snapshot/snapshot_commands.h"
+#include "tfs/trash/trash.h"
 #include "trainfs/base/logging.h"
 
 using namespace trainfs::tfs;
@@ -35,7 +36,8 @@ const CommandGroup kGroups[] = {
      {&kFind, &kLocate, &kPath2fid, &kFid2path, &kDataVersion, &kGetname}},
     {"Datasets and caches", {&kPack, &kUnpack, &kIndex, &kWarmup, &kLadvise, &kCache}},
     {"S3 buckets", {&kBucket, &kHsmState, &kHsmRestore, &kHsmRelease, &kHsmArchive}},
-    {"Snapshots and backups", {&kClone, &kSnapshot, &kRemove, &kBackup, &kRecover}},
+    {"Snapshots, trash and backups",
+     {&kClone, &kSnapshot, &kRemove, &kTrashCommand, &kBackup, &kRecover}},
     {"Space, quotas and limits", {&kDf, &kDu, &kQuota, &kSetquota, &kProject, &kQos}},
     {"Health and performance",
      {&kHealth, &kDoctor, &kBench, &kCheck, &kTop, &kProfile, &kStats, &kFeatures}},

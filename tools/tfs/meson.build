@@ -3,7 +3,8 @@ tfs_includes = [includes, include_directories('..')]
 tfs_sources = []
 tfs_per_file_sources = [] # These compute for each of millions of files, so they are optimized.
 foreach folder : ['access', 'activity', 'admin', 'backup', 'bucket', 'cache', 'cli', 'client', 'doctor', 'du', 'find',
-    'keys', 'layout', 'locate', 'lustre', 'move', 'pack', 'quota', 'rebalance', 'snapshot', 'status', 'tier', 'volume']
+    'keys', 'layout', 'locate', 'lustre', 'move', 'pack', 'quota', 'rebalance', 'snapshot', 'status', 'tier', 'trash',
+    'volume']
   subdir(folder)
 endforeach
 subdir('bench')

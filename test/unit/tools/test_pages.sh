@@ -54,7 +54,7 @@ options tfs-df.1 tools/tfs/tfs df
 for verb in ost osts mds mdts check fsck find path2fid fid2path features stats changelog changelog_register changelog_deregister \
   changelog_clear quota setquota project mkdir getdirstripe migrate pool get_param set_param upgrade health client clients chain scrub \
   setdirstripe getname data_version mirror locate rebalance tier heat_get warmup ladvise cache key auth \
-  top qos profile doctor clone snapshot rm du backup recover pack unpack index \
+  top qos profile doctor clone snapshot rm trash du backup recover pack unpack index \
   bucket hsm_state hsm_restore hsm_release hsm_archive; do
   options tfs-$verb.1 tools/tfs/tfs $verb
 done
