@@ -44,6 +44,7 @@ expect "" on gpu1 tfs find /mnt/trainfs/example -type f -copies -3
 expect 3 grep -cE 'leader|voter' <(on store1 tfs mds status $source)
 expect write-behind=1 on store1 tfs get_param write-behind $source
 expect queued-renames=1 on store1 tfs get_param queued-renames $source
+expect trash=1d on store1 tfs get_param trash $source
 expect trainfs.key keys_on gpu1
 on store1 grep -qE '^targets = \["UUID=[^"]*", "UUID=' /etc/trainfs/oss0.toml
 on gpu1 tfs osts -v | grep 'ACTIVE store3 .* rack=r3'

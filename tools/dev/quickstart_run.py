@@ -71,7 +71,7 @@ def main():
     step("Starting a cluster: 1 MDS, 4 OSTs, mounted at " + args.mount)
     os.makedirs(os.path.dirname(os.path.realpath(args.dir)), exist_ok=True)
     is_new = not os.path.exists(os.path.join(args.dir, "minicluster.json"))
-    run(os.path.join(TOOLS, "minicluster"), "up", args.dir, "--mount", args.mount, *(["--queued-renames"] if is_new else []))
+    run(os.path.join(TOOLS, "minicluster"), "up", args.dir, "--mount", args.mount, *(["--queued-renames", "--trash", "24h"] if is_new else []))
     step("Copying a text corpus to trainfs")
     mount = os.path.realpath(args.mount)
     corpus = os.path.join(mount, "corpus")

@@ -37,6 +37,7 @@
 #include "trainfs/base/config.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/values.h"
 #include "trainfs/process/target.h"
 
 namespace trainfs {
@@ -56,6 +57,7 @@ struct Request {
   FeatureLevel featureLevel = 0;
   bool progressive = false;  // the root directory gets a default layout
   bool writeBehind = false, queuedRenames = false;
+  std::string trash, trashMinAge;  // as typed
   bool auth = false;
   std::string keyDirectory;
   std::string rescueKey;  // the file to write; nothing is formatted
@@ -141,6 +143,29 @@ void checkWriteBehind(Request& request) {
     usage(option + " requires feature level " + std::to_string(level) + "; omit --feature-level");
 }
 
+// Nothing: the text is empty or wrong.
+std::optional<uint64_t> secondsOf(const ParameterKind& kind, const std::string& text) {
+  if (parseBoolean(text) == false) return 0;
+  return ValueRange{kind.least, kind.most, ValueUnit::kSeconds}.parse(text);
+}
+
+auto checkSecondsOf(const ParameterKind& kind) {
+  return [kind](const std::string& text) -> std::string {
+    if (secondsOf(kind, text)) return "";
+    return "must be off or a duration of at most " + std::to_string(kind.most / 3600) + "h";
+  };
+}
+
+void checkTrash(const Request& request) {
+  if (request.trash.empty() && request.trashMinAge.empty()) return;
+  const std::string option = request.trash.empty() ? "--trash-min-age" : "--trash";
+  if (!request.createsFileSystem)
+    usage(option + " applies only to the first MDT; other targets follow the file system");
+  if (request.featureLevel < kLevelTrash)
+    usage(option + " requires feature level " + std::to_string(kLevelTrash) +
+          "; omit --feature-level");
+}
+
 Request parse(int argc, char** argv) {
   bool mdt = false, ost = false;
   std::optional<uint32_t> index, featureLevel;
@@ -174,6 +199,12 @@ Request parse(int argc, char** argv) {
               "reply");
   options.add("queued-renames", request.queuedRenames,
               "as --write-behind, and also for renames and hard links of files");
+  options.add("trash", request.trash,
+              "with --mdt --mgs: keep what was removed for this long, such as 24h (default: off)",
+              checkSecondsOf(kTrash));
+  options.add("trash-min-age", request.trashMinAge,
+              "with --mdt --mgs: keep only files that have existed this long (default: 1m)",
+              checkSecondsOf(kTrashMinAge));
   options.add("auth", request.auth,
               "with --mdt --mgs: require keys, and write an admin, a server and a client key");
   options.add("key-dir", request.keyDirectory,
@@ -216,7 +247,7 @@ Request parse(int argc, char** argv) {
         request.replace || request.auth || request.reformat || request.dryRun ||
         request.writeBehind || request.queuedRenames || request.allowNoise ||
         !(request.target.fsname + request.keyDirectory + defaultLayout).empty() ||
-        !mgsNodes.empty() || hasDeviceOptions)
+        !(request.trash + request.trashMinAge).empty() || !mgsNodes.empty() || hasDeviceOptions)
       usage("--rescue-key takes only a file and the directory of MDT0");
     return request;
   }
@@ -245,6 +276,7 @@ Request parse(int argc, char** argv) {
   if (auto wrong = checkTarget(request.target); !wrong.empty()) usage(wrong);
   checkAuth(request);
   checkWriteBehind(request);
+  checkTrash(request);
   return request;
 }
 
@@ -427,6 +459,10 @@ void makeMetadata(const Request& request) {
         .version = 1, .pools = {}, .parameters = {{std::string(kDefaultCopies.name), kCopiesMax}}};
     if (request.writeBehind) mds::storeParameter(config, kWriteBehind.name, 1);
     if (request.queuedRenames) mds::storeParameter(config, kQueuedRenames.name, 1);
+    if (const auto seconds = secondsOf(kTrash, request.trash))
+      mds::storeParameter(config, kTrash.name, *seconds);
+    if (const auto seconds = secondsOf(kTrashMinAge, request.trashMinAge))
+      mds::storeParameter(config, kTrashMinAge.name, *seconds);
     txn->put(mds::kClusterConfigKey, mds::encodeClusterConfig(config));
   }
   if (request.progressive) {
@@ -461,6 +497,9 @@ void printTarget(const Request& request, const std::string& fileSystem) {
   if (request.createsFileSystem) std::printf("Level:       %u\n", request.featureLevel);
   if (request.writeBehind) nodes += nodes.empty() ? "write-behind=1" : " write-behind=1";
   if (request.queuedRenames) nodes += " queued-renames=1";
+  if (!request.trash.empty()) nodes += (nodes.empty() ? "trash=" : " trash=") + request.trash;
+  if (!request.trashMinAge.empty())
+    nodes += (nodes.empty() ? "trash-min-age=" : " trash-min-age=") + request.trashMinAge;
   std::printf("Parameters:  %s\n\n", nodes.c_str());
 }
 

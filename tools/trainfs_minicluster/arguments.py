@@ -19,6 +19,7 @@ MDTS_MAX = 16
 KEYS_LEVEL = 6  # the feature level that keys need
 WRITE_BEHIND_LEVEL = 11
 QUEUED_RENAMES_LEVEL = 16
+TRASH_LEVEL = 17
 
 DESCRIPTION = f"""\
 Runs a complete trainfs cluster in one directory on this machine, as root. The servers listen on the loopback address.
@@ -35,7 +36,7 @@ a node exited unexpectedly since it was started. A client that exits after an un
 """
 EPILOG = f"""\
 Examples:
-  {NAME} up --auth --queued-renames --mount /mnt/trainfs
+  {NAME} up --auth --queued-renames --trash 24h --mount /mnt/trainfs
   {NAME} up /var/tmp/tour --osts 6 --racks 3 --mount /mnt/tour
   {NAME} kill /var/tmp/tour ost2
   {NAME} down && {NAME} export --host node1
@@ -104,6 +105,8 @@ def add_up_options(up: argparse.ArgumentParser) -> None:
     add("--auth", action="store_true", help="require keys in a new cluster, and write them to DIR/keys")
     add("--write-behind", action="store_true", help="set the parameter write-behind of a new cluster")
     add("--queued-renames", action="store_true", help="set the parameters write-behind and queued-renames")
+    add("--trash", metavar="DURATION", help="keep what is removed from a new cluster for this long, such as 24h")
+    add("--trash-min-age", metavar="DURATION", help="keep only files that have existed this long (default: 1m)")
     add("--mount", action="append", default=[], metavar="PATH", help="mount a client at PATH; can be repeated")
     add("-o", dest="options", default="", metavar="MOUNT_OPTIONS", help="mount options for the new mounts")
     add(
@@ -135,6 +138,8 @@ def check_up(args: argparse.Namespace) -> None:
         raise Failure(f"--write-behind requires feature level {WRITE_BEHIND_LEVEL}; omit --feature-level")
     if args.queued_renames and args.feature_level is not None and args.feature_level < QUEUED_RENAMES_LEVEL:
         raise Failure(f"--queued-renames requires feature level {QUEUED_RENAMES_LEVEL}; omit --feature-level")
+    if (args.trash or args.trash_min_age) and args.feature_level is not None and args.feature_level < TRASH_LEVEL:
+        raise Failure(f"the trash requires feature level {TRASH_LEVEL}; omit --feature-level")
 
 
 def parse() -> argparse.Namespace:

@@ -21,6 +21,8 @@ rebuild-rate=200M
 reserved-port=1
 scrub-interval=30d
 scrub-rate=50M
+trash=0
+trash-min-age=1m
 write-behind=0" "$tfs" get_param "$mnt"
 "$tfs" set_param rebuild-after=90 rebuild-rate=1G "$mnt"
 expect "rebuild-after=1m30s

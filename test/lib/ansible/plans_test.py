@@ -157,13 +157,13 @@ class DiskTest(PlanTest):
 
 
 class ParameterTest(PlanTest):
-    def changes(self, present, word, level=16):
+    def changes(self, present, word, level=16, name="queued-renames"):
         """What site.yml sets on a cluster that needs nothing else."""
         model = Model().deploy()
         model.cluster["level"] = model.cluster["highest_level"] = level
-        model.cluster["parameters"]["queued-renames"] = present
+        model.cluster["parameters"][name] = present
         for variables in model.variables.values():
-            variables["trainfs_queued_renames"] = word
+            variables["trainfs_" + name.replace("-", "_")] = word
         plan = self.plan(model)
         self.assertEqual((plan["host_steps"], plan["restarts"]), ({}, []))
         step = plan["admin_steps"].get("complete")
@@ -181,6 +181,14 @@ class ParameterTest(PlanTest):
 
     def test_queued_renames_wait_for_their_feature_level(self):
         self.assertIsNone(self.changes(0, True, level=15))
+
+    def test_the_trash_follows_its_variable_from_its_feature_level_on(self):
+        for present, word, value in (None, "24h", 86400), (60, "1d12h", 129600), (0, True, 86400), (60, False, 0):
+            wanted = f"set trash={value}", {"trash": value}
+            self.assertEqual(self.changes(present, word, 17, "trash"), wanted)
+            self.assertIsNone(self.changes(value, word, 17, "trash"))
+        self.assertIsNone(self.changes(None, None, 17, "trash"))
+        self.assertIsNone(self.changes(None, "24h", 16, "trash"))
 
 
 class RemovalTest(PlanTest):

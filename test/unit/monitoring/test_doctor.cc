@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
 #include "tfs/doctor/bundle.h"
@@ -121,6 +122,18 @@ TEST_CASE("write-behind is suggested until the parameter is set, and is never a 
   for (const uint64_t value : {0U, 1U}) {
     seen.survey.status.config.parameters = {{.name = kWriteBehind.name, .value = value}};
     CHECK(remedy().empty());
+  }
+}
+
+TEST_CASE("the trash is suggested until the parameter is set") {
+  auto seen = busyCluster();
+  const auto isSuggested = [&seen] {
+    return std::ranges::count(examine(seen).findings, "no_trash", &DoctorFinding::kind) == 1;
+  };
+  CHECK(isSuggested());
+  for (const uint64_t value : {0U, 86400U}) {
+    seen.survey.status.config.parameters = {{.name = kTrash.name, .value = value}};
+    CHECK(!isSuggested());
   }
 }
 

@@ -90,6 +90,9 @@ refused '--fsname' --mdt --mgs dry
 refused 'requires feature level 11' --fsname=trainfs --mdt --mgs --write-behind --feature-level=10 dry
 refused 'only to the first MDT' --fsname=trainfs --mdt --replica --write-behind dry
 refused 'requires feature level 16' --fsname=trainfs --mdt --mgs --queued-renames --feature-level=15 dry
+refused 'requires feature level 17' --fsname=trainfs --mdt --mgs --trash=24h --feature-level=16 dry
+refused 'only to the first MDT' --fsname=trainfs --mdt --replica --trash=24h dry
+refused 'off or a duration' --fsname=trainfs --mdt --mgs --trash=on dry
 refused 'fsname' --fsname=ninechars --mdt --mgs dry
 refused 'fsname' --fsname=a/b --mdt --mgs dry
 refused '--index' --fsname=trainfs --ost --mgsnode=h dry

@@ -42,6 +42,8 @@ constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
                                     {kReservedPort, ValueUnit::kNone, 1},
                                     {kScrubInterval, ValueUnit::kSeconds, kScrubIntervalDefault},
                                     {kScrubRate, ValueUnit::kMebibytes, kScrubRateDefault},
+                                    {kTrash, ValueUnit::kSeconds, 0},
+                                    {kTrashMinAge, ValueUnit::kSeconds, kTrashMinAgeDefault},
                                     {kWriteBehind, ValueUnit::kNone, 0}};
 static_assert(std::size(kForms) == std::size(kParameterKinds));
 
@@ -130,6 +132,8 @@ bool parseAssignment(const std::string& word, ParameterValue& assignment) {
     if (value == "on" || value == "yes" || value == "true") value = "1";
     if (value == "off" || value == "no" || value == "false") value = "0";
   }
+  if ((name == kTrash.name || name == kTrashMinAge.name) && parseBoolean(value) == false)
+    value = "0";
   auto unit = ValueUnit::kNone;
   for (auto& form : kForms)
     if (assignment.name == form.kind.name) unit = form.unit;
@@ -233,6 +237,11 @@ Mounts (feature level 11):
 
 Linked buckets (feature level 15):
   bucket-prefetch=on|off download files that jobs are likely to read next (default: on)
+
+The trash (feature level 17):
+  trash=TIME|off         keep what was removed for this long, at most 365d; off purges all that
+                         is in the trash (default: off)
+  trash-min-age=TIME     keep only files that have existed this long, at most 1d (default: 1m)
 
   -P                     accepted for compatibility; all changes are persistent
 

@@ -206,8 +206,8 @@ constexpr const char* kDoctorHelp = R"(Usage: tfs doctor [OPTION]... [PATH|SOURC
 Watches the file system for a few seconds, and names the bottleneck with the evidence and a remedy.
 Run it while the slow job runs, as root or with an admin key. It checks health, disks, the network,
 memory, the MDS, FUSE, access patterns, striping, caches, balance, the placement of copies, readiness
-for failover, write-behind, clocks and kernel features. It names each check that it could not
-complete, and changes nothing.
+for failover, write-behind, the trash, clocks and kernel features. It names each check that it could
+not complete, and changes nothing.
 
 The exit status is 0 if it finds no problem, 1 if it finds one, and 2 if the file system is
 unavailable. Advice does not count as a problem.

@@ -81,7 +81,8 @@ void noteGaps(Examination& exam) {
                        exam.status.sessionCount - seen.mounts.size(), exam.status.sessionCount));
   }
   if (!exam.status.error.empty())
-    skipChecks(exam, {"balance", "placement", "failover", "write-behind", "clocks", "kernel"},
+    skipChecks(exam,
+               {"balance", "placement", "failover", "write-behind", "trash", "clocks", "kernel"},
                seen.whyNoLoad);
   if (seen.survey.isOnlyThroughMount)
     addGap(exam, {"failover", "clocks"}, "the MDSs: this command cannot connect to them");

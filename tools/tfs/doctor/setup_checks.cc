@@ -9,6 +9,7 @@
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/health/manager_health.h"
+#include "admin/output/durations.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
 #include "striping/fill_groups.h"
@@ -163,6 +164,22 @@ void checkWriteBehind(Examination& exam) {
   exam.checks.push_back({"write-behind", isKnown ? state : status.error, isKnown});
 }
 
+// Likewise.
+void checkTrashIsOn(Examination& exam) {
+  const auto& status = exam.status;
+  const uint64_t seconds = status.config.valueOf(kTrash, 0);
+  const bool isDeclined = status.config.valueOf(kTrash, 1) == 0;
+  const bool isKnown = status.error.empty();
+  if (isKnown && seconds == 0 && !isDeclined)
+    advise(exam, "trash", "no_trash", status.fsname, "the trash is off",
+           "only a snapshot or a backup can undo a wrong rm",
+           fmt::format("{}tfs set_param trash=24h {}",
+                       status.featureLevel < kLevelTrash ? "tfs upgrade, then " : "", exam.place));
+  const std::string state =
+      seconds == 0 ? "the parameter is off" : "entries stay for up to " + formatDuration(seconds);
+  exam.checks.push_back({"trash", isKnown ? state : status.error, isKnown});
+}
+
 void checkClocks(Examination& exam) {
   std::map<std::string, int64_t> aheadMs;  // of MDT0's leader
   const auto* leader = exam.seen.survey.mdts.front().leader();
@@ -235,6 +252,7 @@ void checkSetup(Examination& exam) {
   checkPlacement(exam);
   checkFailover(exam);
   checkWriteBehind(exam);
+  checkTrashIsOn(exam);
   checkClocks(exam);
   checkKernels(exam);
 }

@@ -11,7 +11,7 @@ from ..plugin_utils.actions import SKIPPED, Action, changed, warn
 from ..plugin_utils.buckets import credentials_text, secrets_of
 from ..plugin_utils.inventory import Host
 from ..plugin_utils.package_files import installation, needed_packages, read_offer
-from ..plugin_utils.variables import plain
+from ..plugin_utils.variables import TRASH_SECONDS_DEFAULT, plain
 
 SECRET_CHARACTERS_MIN = 12  # Masking a shorter value, such as "debug", would damage the results.
 
@@ -66,6 +66,7 @@ class ActionModule(Action):
             "mount": host.mount(source),
             "write_behind": host.write_behind is not False,
             "queued_renames": host.write_behind is not False and host.queued_renames is not False,
+            "trash": TRASH_SECONDS_DEFAULT if host.trash is None else host.trash,
             "wait_seconds": host.wait_seconds,
         }
         # The module masks these texts in all that it returns or logs. The address of a webhook is often a secret.

@@ -110,9 +110,12 @@ def begin(request: Json, secrets: Json) -> Json:
             for name in ("admin", "server", "client"):
                 keys.key_path(request["fsname"], name).unlink(missing_ok=True)
         options = ["--mgs", "--auth"]
+        usage = run("mkfs.trainfs", "--help").output
         for option, wanted in ("--write-behind", "write_behind"), ("--queued-renames", "queued_renames"):
-            if request[wanted] and option in run("mkfs.trainfs", "--help").output:
+            if request[wanted] and option in usage:
                 options.append(option)
+        if "--trash" in usage:
+            options.append(f"--trash={request['trash']}")
         disk = disks.format_disk(disk, request["fsname"], "mdt", 0, "", options)
     serve(request["fsname"], "mds", [disk], secrets)
     return {}

@@ -41,6 +41,7 @@ class Host:
     fsname: str = "trainfs"
     write_behind: bool | None = None
     queued_renames: bool | None = None
+    trash: int | None = None  # seconds
     wait_seconds: int = 3600
     raise_level: bool = False
     fsck: bool = True

@@ -236,9 +236,12 @@ class SitePlanner(Planner):
             if "oss" in host.roles
         }
         parameters = {}
-        switches = ("write-behind", self.common.write_behind, 11), ("queued-renames", self.common.queued_renames, 16)
-        for name, wanted, level in switches:
-            if not self.cluster or wanted is None or bool(self.cluster["parameters"].get(name)) == wanted:
+        for name, wanted, level in (
+            ("write-behind", self.common.write_behind, 11),
+            ("queued-renames", self.common.queued_renames, 16),
+            ("trash", self.common.trash, 17),
+        ):
+            if not self.cluster or wanted is None or (self.cluster["parameters"].get(name) or 0) == wanted:
                 continue
             if self.cluster["level"] >= level:
                 parameters[name] = int(wanted)

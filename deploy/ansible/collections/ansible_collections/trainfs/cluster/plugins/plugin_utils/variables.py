@@ -22,6 +22,8 @@ RESERVED_KEYS = {
     AGENT: ("source", "key", "bucket"),
 }
 ADDRESSES_MAX = 16
+UNIT_SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
+TRASH_SECONDS_DEFAULT, TRASH_SECONDS_MAX = 86400, 365 * 86400
 
 
 def plain(value: Any) -> Any:
@@ -57,6 +59,17 @@ def list_of(parse: Callable[[Any], str]) -> Callable[[Any], list[str]]:
 
 def seconds(value: Any) -> int:
     return int(text_like(r"[1-9][0-9]{0,6}", "a number of seconds from 1 to 9999999")(value))
+
+
+def trash_seconds(value: Any) -> int:
+    """YAML turns `on` and `off` into booleans."""
+    word = str(value).lower()
+    if word in ("true", "yes", "on", "false", "no", "off"):
+        return TRASH_SECONDS_DEFAULT if switch(word) else 0
+    total = sum(int(count) * UNIT_SECONDS[unit] for count, unit in re.findall(r"([0-9]+)([smhdw]?)", word))
+    if not re.fullmatch(r"[0-9]+|([0-9]+[smhdw])+", word) or total > TRASH_SECONDS_MAX:
+        raise ValueError(f"is {value!r}, but must be off or a duration such as 24h, of at most 365d")
+    return total
 
 
 def path(value: Any) -> str:
@@ -121,6 +134,7 @@ CLUSTER_VARIABLES: dict[str, Callable[[Any], Any]] = {
     "fsname": text_like(r"[A-Za-z0-9_-]{1,8}", "1 to 8 letters, digits, '_' or '-'"),
     "write_behind": switch,
     "queued_renames": switch,
+    "trash": trash_seconds,
     "wait_seconds": seconds,
     "raise_level": switch,
     "fsck": switch,
