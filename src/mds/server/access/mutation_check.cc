@@ -259,7 +259,7 @@ Verdict MutationCheck::checkBatchedAttributes(BatchedChange& change, const Ident
        S_ISDIR(facts.attributes.mode)))
     return {ENOLCK};
   auto& inode = facts.attributes;
-  if (!facts.acl.empty() || (inode.flags & kInodeMarks) != 0) return {EINVAL};
+  if (!facts.acl.empty() || (inode.flags & kInodeMarks & ~kBypassesTrash) != 0) return {EINVAL};
   auto& set = change.attributes;
   const uint32_t uid = (set.mask & kSetUid) != 0 ? set.uid : inode.uid;
   const uint32_t gid = (set.mask & kSetGid) != 0 ? set.gid : inode.gid;
