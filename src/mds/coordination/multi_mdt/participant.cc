@@ -233,6 +233,7 @@ kj::Promise<void> Participant::settle(TransactionId transaction, bool decided) {
   });
   leave(transaction);
   if (decided) services_.reaper.kick();
+  if (decided && !promise->parts.revivals.empty()) afterRevivals_();
 }
 
 // The MDT that leads such a change has the directories, and has changed them.

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <utility>
 
 #include "mds/cluster/placement/choices.h"
 #include "mds/cluster/services/own_commands.h"
@@ -47,6 +48,8 @@ class Participant final : public PeerMdt {
   // What the changes that this MDT leads have come to.
   using FateOf = std::function<Fate(TransactionId transaction, uint16_t mdt)>;
   Participant(const Services& services, Peers peers, FateOf fateOf);
+  // A file that comes back from the trash may need its size recovered.
+  void afterRevivals(std::function<void()> call) { afterRevivals_ = std::move(call); }
 
   kj::Promise<Result<SeenName>> seeName(InodeId directory, std::string name) override;
   kj::Promise<Result<SeenInode>> seeInode(InodeId inode) override;
@@ -115,6 +118,7 @@ class Participant final : public PeerMdt {
     kj::TimePoint until;
   };
   std::map<std::pair<InodeId, std::string>, WaitingRename> waitingRenames_;
+  std::function<void()> afterRevivals_ = [] {};
 };
 
 // Of which name, its MDT says; of which MDT, that of the directory.

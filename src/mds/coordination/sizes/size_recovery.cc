@@ -104,8 +104,14 @@ ReportOp SizeRecovery::resultOf(const Node& asked, const FileTruth& truth) const
   report.sizeBytes = truth.sizeBytes;
   report.usedBytes = truth.usedBytes;
   if (truth.mtime > asked.attributes.setAt) report.mtime = truth.mtime;
-  // Shared objects are all recorded, and a command that replaces them may be in the log.
-  if (!layout.isShared()) report.exists = truth.exists;
+  // A command that replaces shared objects may be in the log. They are all recorded, except those
+  // of a file that was restored from the trash.
+  const auto isRecorded = [&](const auto& object) {
+    const auto& flags = layout.components[object.first].exists;
+    return object.second < flags.size() && flags[object.second];
+  };
+  if (!layout.isShared() || !std::ranges::all_of(truth.exists, isRecorded))
+    report.exists = truth.exists;
   report.stillWriting = !attempts_.at(inode).isFinal(truth.sizeBytes);
   return report;
 }

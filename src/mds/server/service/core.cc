@@ -144,6 +144,7 @@ PolicyParts Core::policyParts() {
 }
 
 void Core::connectServices() {
+  crossMdt.participant.afterRevivals([this] { upkeep.recovery.kick(); });
   osts.setMdts(cluster.mdts.addresses());
   leader.setEvictAfter(osts.config().valueOf(kEvictAfter, 0));
   osts.onChange([this] {

@@ -1,5 +1,5 @@
 // Keys of the metadata store. Integers big-endian, so that byte order is number order. Prose and
-// the reasons: docs/formats/mdt.md. At most 9 + 8 + 255 bytes; LMDB takes 511.
+// the reasons: docs/formats/mdt.md. At most 22 + 255 bytes; LMDB takes 511.
 //   'I' inode                            inode record
 //   'D' directory hash:48 ordinal:16 name    entry record; readdir is a scan
 //   'L' inode directory hash:48 ordinal:16   a further name of a file (hard link)

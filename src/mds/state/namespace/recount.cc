@@ -7,6 +7,7 @@
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "trainfs/protocol/absent_xattrs.h"
@@ -49,6 +50,7 @@ PresentXattrs presentXattrs(const View& view, InodeId inode) {
 
 bool isGarbageInUse(const View& view, std::string_view key) {
   auto inode = inodeOfGarbageKey(key);
+  if (isReplacedAndHeld(view, key)) return false;
   // The keys of garbage, of replaced objects and of holders differ only in their first byte.
   const std::string objects(key.substr(1));
   if (view.hasAny(std::string(kSharesPrefix) + objects)) return true;

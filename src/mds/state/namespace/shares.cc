@@ -1,6 +1,7 @@
 #include "mds/state/namespace/shares.h"
 
 #include "mds/state/model/keys.h"
+#include "mds/state/model/trash_keys.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
@@ -84,13 +85,20 @@ std::string encodeUnowned(Layout layout) {
 void putReplaced(Txn& txn, InodeId file, const Layout& layout, Time now) {
   if (!keepsReplaced(txn, now) || !striping::anyExists(layout))
     return putGarbage(txn, file, layout);
-  if (dropHolder(txn, file, layout))
+  if (dropHolder(txn, file, layout) || holdersOf(txn, file, layout, 1).empty())
     txn.put(replacedKey(layout.objectInode(file), layout.generation), encodeUnowned(layout));
 }
 
 bool keepsReplaced(const View& view, Time now) {
   const auto until = view.get(kKeepReplacedKey);
   return until && now.seconds < static_cast<int64_t>(decodeNumber(kKeepReplacedKey, *until));
+}
+
+bool isReplacedAndHeld(const View& view, std::string_view key) {
+  if (!key.starts_with(kReplacedPrefix) || !mayHaveTrash(view)) return false;
+  const auto objects = key.substr(kReplacedPrefix.size());
+  return view.hasAny(std::string(kSharesPrefix).append(objects)) ||
+         view.hasAny(std::string(kKeptHoldersPrefix).append(objects));
 }
 
 }  // namespace trainfs::mds

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "mds/state/model/records.h"
@@ -36,8 +38,11 @@ bool dropHolder(Txn& txn, InodeId file, const Layout& layout);
 // The record of a layout's objects, once no file has them.
 std::string encodeUnowned(Layout layout);
 // As putGarbage(), for a layout that a move replaces. While checkpoints are taken, its objects are
-// kept until the next one.
+// kept until the next one, also if the trash has them and purges them sooner.
 void putReplaced(Txn& txn, InodeId file, const Layout& layout, Time now);
 bool keepsReplaced(const View& view, Time now);
+// True for the key of replaced objects that a kept file has, or a file that was restored from one.
+// They do not become garbage when the key goes.
+bool isReplacedAndHeld(const View& view, std::string_view key);
 
 }  // namespace trainfs::mds

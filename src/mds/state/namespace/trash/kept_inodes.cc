@@ -9,6 +9,7 @@
 #include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/clones.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
@@ -20,19 +21,12 @@ uint64_t addClamped(uint64_t value, int64_t more) {
   return more < 0 ? value - std::min(value, static_cast<uint64_t>(-more)) : value + more;
 }
 
-void countChainBytes(Txn& txn, InodeId inode, const KeptInode& kept, int sign) {
-  for (const auto& [chain, bytes] : chainBytesOf(inode, kept)) {
-    const auto key = trashChainKey({chain}, kept.holder);
-    const uint64_t sum = addClamped(decodeTrashBytes(txn.get(key).value_or("")).value_or(0),
-                                    sign * static_cast<int64_t>(bytes));
-    if (sum == 0)
-      txn.erase(key);
-    else
-      txn.put(key, encodeTrashBytes(sum));
-  }
-}
-
 }  // namespace
+
+bool mayHaveTrash(const View& view) {
+  const auto levels = featureLevels(view);
+  return std::max(levels.floor, levels.level) >= kLevelTrash;
+}
 
 std::optional<KeptInode> findKept(const View& view, InodeId inode) {
   const auto bytes = view.get(keptInodeKey(inode));
@@ -61,6 +55,17 @@ bool trashKeepsObjects(const View& view, InodeId source, uint32_t generation) {
   if (kept && !kept->hasContent()) return false;
   const auto layout = kept ? layoutOfKept(source, *kept) : std::nullopt;
   return !layout || (layout->generation == generation && layout->objectInode(source) == source);
+}
+
+bool isOnlyInTrash(const View& view, const ObjectId& object) {
+  return trashKeepsObjects(view, object.inode, object.generation) && !fileOfObject(view, object);
+}
+
+std::set<InodeId> promisedRevivals(const View& view) {
+  std::set<InodeId> sources;
+  for (const auto& promise : promises(view))
+    for (const auto& revival : promise.parts.revivals) sources.insert(revival.source);
+  return sources;
 }
 
 uint64_t storedBytesOf(const KeptInode& kept) {
@@ -100,11 +105,21 @@ void countTrashUsage(Txn& txn, uint32_t uid, int64_t entries, int64_t bytes) {
     txn.put(key, encodeTrashUsage(usage));
 }
 
+void countTrashChainBytes(Txn& txn, ChainId chain, uint32_t uid, int64_t bytes) {
+  const auto key = trashChainKey(chain, uid);
+  const uint64_t sum = addClamped(decodeTrashBytes(txn.get(key).value_or("")).value_or(0), bytes);
+  if (sum == 0)
+    txn.erase(key);
+  else
+    txn.put(key, encodeTrashBytes(sum));
+}
+
 void replaceKept(Txn& txn, InodeId inode, const KeptInode* before, const KeptInode* after) {
   for (const auto& [kept, sign] : {std::pair(before, -1), std::pair(after, 1)}) {
     if (kept == nullptr) continue;
     countTrashUsage(txn, kept->holder, 0, sign * static_cast<int64_t>(storedBytesOf(*kept)));
-    countChainBytes(txn, inode, *kept, sign);
+    for (const auto& [chain, bytes] : chainBytesOf(inode, *kept))
+      countTrashChainBytes(txn, {chain}, kept->holder, sign * static_cast<int64_t>(bytes));
   }
   if (after == nullptr)
     txn.erase(keptInodeKey(inode));
@@ -153,7 +168,8 @@ void releaseKept(Txn& txn, InodeId inode, const KeptInode& before, const KeptIno
     recountKeptHolders(txn, source, layout->generation);
   }
   const bool isHeld = txn.hasAny(sharesPrefix(source, layout->generation)) ||
-                      txn.hasAny(keptHoldersPrefix(source, layout->generation));
+                      txn.hasAny(keptHoldersPrefix(source, layout->generation)) ||
+                      txn.get(replacedKey(source, layout->generation)).has_value();
   if (!isHeld && striping::anyInstantiated(*layout))
     txn.put(garbageKey(source, layout->generation), encodeUnowned(*layout));
 }

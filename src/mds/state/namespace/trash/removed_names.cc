@@ -50,6 +50,12 @@ void replaceRemovedName(Txn& txn, const RemovedNameId& id, const RemovedName* be
   if (before == nullptr) txn.put(removalAgeKey(uid, id), {});
 }
 
+// One command can remove a name more than once, and a clock can repeat a time.
+void addRemovedName(Txn& txn, RemovalPart& part) {
+  while (txn.get(removedNameKey(part.id))) ++part.id.timeNs;
+  replaceRemovedName(txn, part.id, nullptr, &part.name);
+}
+
 RemovalNotes liveNotesOf(const View& view, InodeId directory) {
   return decodeRemovalNotes(view.get(removalNotesKey(directory)).value_or(""))
       .value_or(RemovalNotes{});
@@ -100,9 +106,7 @@ void keepName(Txn& txn, RemovalPart& part) {
   if (isNew || !part.isKept) txn.put(removalNotesKey(part.id.directory), encodeRemovalNotes(notes));
   if (!part.isKept) return;
   addPermissions(txn, directory->attributes, part.name);
-  // One command can remove a name more than once.
-  while (txn.get(removedNameKey(part.id))) ++part.id.timeNs;
-  replaceRemovedName(txn, part.id, nullptr, &part.name);
+  addRemovedName(txn, part);
 }
 
 void closeDirectory(Txn& txn, const RemovalPart& part) {
@@ -157,7 +161,7 @@ void keepParts(Txn& txn, RemovalPart& part, RemovalRoles roles, bool dropsOrigin
   addReference(txn, part, dropsOrigin);
   if (roles.hasName) return;
   part.name.kind = RemovedName::kReference;
-  replaceRemovedName(txn, part.id, nullptr, &part.name);
+  addRemovedName(txn, part);
 }
 
 }  // namespace
@@ -200,7 +204,7 @@ std::optional<RemovalPart> planKeeping(const Command& command, InodeId directory
     return std::nullopt;
   const bool isKept = isNeeded || !isTooNew(victim, trashing);
   // The name stays, so nothing is missing from the directory.
-  if (!isKept && std::holds_alternative<RenameOp>(command.op)) return std::nullopt;
+  if (!isKept && isOneOf<RenameOp, ImportOp>(command.op)) return std::nullopt;
   return RemovalPart{.id = {directory, name, trashTimeOf(trashing.time)},
                      .name = {.removal = trashing.removals.front(),
                               .remover = {command.identity.uid, trashing.keyId},

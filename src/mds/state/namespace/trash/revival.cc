@@ -6,6 +6,7 @@
 
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/model/seals.h"
 #include "mds/state/namespace/access_time_table.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/clones.h"
@@ -50,15 +51,25 @@ std::optional<RestoreSource> describeSource(const View& view, InodeId inode,
   return source;
 }
 
-// A file whose object has left the bucket comes back as an ordinary one, or the next refresh would
-// remove it again. A released file has nothing but its origin.
 void restoreOrigin(Txn& txn, const KeptInode& kept, const InodeRecord& file) {
   auto origin = decodeOrigin(kept.origin);
-  if (!origin || (kept.dropsOrigin && !isReleased(file))) return;
+  if (!origin) return;
   origin->dirty |= kept.needsSize && !isReleased(file);
   origin->exportId = origin->attempt = origin->cleanLayout = 0;
   origin->hadData = false;
   putOrigin(txn, file.attributes.inode, *origin);
+}
+
+// The file's object has left the bucket, and the next refresh must not remove the file again. It
+// comes back as an ordinary one. A released file has nothing but its origin, so a refresh has to
+// download that version.
+void detachFromBucket(Txn& txn, const InodeRecord& file) {
+  const InodeId inode = file.attributes.inode;
+  auto origin = findOrigin(txn, inode);
+  if (!origin) return;
+  if (!isReleased(file)) return eraseOrigin(txn, inode);
+  origin->kept = origin->kept || !origin->origin.version.empty();
+  putOrigin(txn, inode, *origin);
 }
 
 // A writer that has died may have made objects that the layout does not know of yet.
@@ -122,6 +133,7 @@ InodeRecord revivedRecord(const InodeRecord& source, const RevivalPart& part, Ti
   record.parent = part.place.first;
   record.place = part.place.second;
   record.linkable = false;
+  if (isSealed(source.attributes)) attributes.flags &= ~kSealFlags;
   return record;
 }
 
@@ -154,6 +166,7 @@ void revive(Txn& txn, const RevivalPart& part, Time now) {
     putMadeInode(txn, record, kept->xattrs, now);
     needsSize = kept->needsSize && !isReleased(record);
   }
+  if (kept && kept->dropsOrigin) detachFromBucket(txn, record);
   if (needsSize) relate(txn, Relation::kWriter, kMdsItself, part.inode);
   if (kept) noteRevival(txn, part, *kept, record.isDirectory());
 }

@@ -29,8 +29,9 @@ Status checkCloneTarget(const View& view, const CloneOp& op, SessionId session,
   const auto& attributes = target.attributes;
   if (auto allowed = maySetXattrs(target); !allowed) return allowed;
   if (op.caller.uid != 0 && op.caller.uid != attributes.uid) return Errno(EPERM);
-  if (attributes.settings != op.settings || attributes.sizeBytes != 0 ||
-      striping::anyExists(decodeLayoutOf(target)) || decodeLayoutOf(target).generation > 1)
+  if (attributes.settings != op.settings || attributes.sizeBytes != 0) return Errno(EEXIST);
+  if (const auto layout = decodeLayoutOf(target);
+      striping::anyExists(layout) || layout.isShared() || layout.generation > 1)
     return Errno(EEXIST);
   if (sessionsOf(view, Relation::kWriter, op.target) != std::vector{session} ||
       view.get(moveKey(op.target)) || truncating(view, op.target))

@@ -1,6 +1,7 @@
 // The objects of a garbage record are destroyed on their OSTs: forget it.
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
+#include "mds/state/namespace/shares.h"
 #include "mds/state/ops/op_run.h"
 
 namespace trainfs::mds {
@@ -19,7 +20,8 @@ Result<Outcome> run(const ReleaseReplacedOp& op, const Command&, Txn& txn) {
   for (const auto& key : op.keys) {
     const auto layout = key.starts_with(kReplacedPrefix) ? txn.get(key) : std::nullopt;
     if (!layout) continue;
-    txn.put(std::string(kGarbagePrefix) + key.substr(1), std::string(*layout));
+    if (!isReplacedAndHeld(txn, key))
+      txn.put(std::string(kGarbagePrefix) + key.substr(1), std::string(*layout));
     txn.erase(key);
   }
   return Outcome{};

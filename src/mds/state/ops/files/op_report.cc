@@ -10,6 +10,7 @@
 #include "mds/state/namespace/buckets/unwritten.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/privileges.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "mds/state/ops/op_run.h"
 #include "striping/layout_record.h"
 #include "striping/size_rule.h"
@@ -19,7 +20,6 @@ namespace {
 
 // EINVAL: an object that the layout does not have.
 Status markExisting(const ReportOp& op, Layout& layout) {
-  if (layout.isShared()) return Done{};  // its writers have reported all before the clone
   for (auto [index, stripe] : op.exists) {
     if (index >= layout.components.size()) return Errno(EINVAL);
     auto& component = layout.components[index];
@@ -27,6 +27,23 @@ Status markExisting(const ReportOp& op, Layout& layout) {
     component.exists.resize(component.chains.size());
     component.exists[stripe] = true;
   }
+  return Done{};
+}
+
+// The writers of shared objects have reported all before the clone. The exception is a file that
+// was restored from the trash after its writer died: it is the only holder, and the MDS reports for
+// it. Another `sharing` makes a mover look at the file again.
+Status markObjects(const ReportOp& op, const Command& command, const View& view,
+                   InodeRecord& record) {
+  const bool grows = op.sizeBytes > record.attributes.sizeBytes;
+  const bool recovers = command.session == kMdsItself && mayHaveTrash(view);
+  if (op.exists.empty() && !(recovers && grows)) return Done{};
+  const auto before = decodeLayoutOf(record);
+  auto layout = before;
+  if (!layout.isShared() || recovers)
+    if (auto good = markExisting(op, layout); !good) return good;
+  if (layout.isShared() && recovers && (grows || layout != before)) layout.sharing += 2;
+  record.layout = striping::encodeLayout(layout);
   return Done{};
 }
 
@@ -57,11 +74,7 @@ Result<Outcome> applyReport(const ReportOp& op, const Command& command, Txn& txn
   }
   auto before = encodeInode(*record);
   const auto attributesBefore = record->attributes;
-  if (!op.exists.empty()) {
-    auto layout = decodeLayoutOf(*record);
-    if (auto good = markExisting(op, layout); !good) return good.error();
-    record->layout = striping::encodeLayout(layout);
-  }
+  if (auto good = markObjects(op, command, txn, *record); !good) return good.error();
 
   auto& attributes = record->attributes;
   bool current = op.settings == attributes.settings;

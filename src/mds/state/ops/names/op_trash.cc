@@ -8,6 +8,7 @@
 #include "mds/state/model/protection.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "mds/state/namespace/trash/removed_names.h"
 #include "mds/state/namespace/trash/revival.h"
 #include "mds/state/ops/op_run.h"
@@ -18,10 +19,7 @@ namespace {
 class TrashActions {
  public:
   TrashActions(const TrashOp& op, const Command& command, Txn& txn)
-      : op_(op), command_(command), txn_(txn) {
-    for (const auto& promise : promises(txn))
-      for (const auto& revival : promise.parts.revivals) promised_.insert(revival.source);
-  }
+      : op_(op), command_(command), txn_(txn), promised_(promisedRevivals(txn)) {}
 
   Status apply(const TrashAction& action) {
     if (action.restores()) return restore(action);
@@ -112,7 +110,7 @@ class TrashActions {
   const TrashOp& op_;
   const Command& command_;
   Txn& txn_;
-  std::set<InodeId> promised_;  // a cross-MDT transaction is about to restore these
+  const std::set<InodeId> promised_;
   std::set<InodeId> made_;
 };
 
