@@ -220,7 +220,7 @@ void ReplicationDiagnosis::checkScrub() {
       "reads of the corrupt blocks fail with EIO, unless another copy is intact",
       fmt::format("list the files: tfs scrub status {0}; if the log of the OSS says that they have "
                   "lost their checksums, see --recompute-checksums in trainfs-oss(8); otherwise "
-                  "remove or restore them; then check again: "
+                  "remove them, also from the trash, or restore them; then check again: "
                   "tfs scrub start --wait {0}",
                   path_));
 }

@@ -7,6 +7,7 @@
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/stored_heat.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 
 namespace trainfs::mds {
 namespace {
@@ -73,7 +74,8 @@ void touchFiles(const View& view, FileCursor files) {
 }
 
 void touchOwners(const View& view, const std::vector<ObjectId>& objects) {
-  for (const auto& object : objects) (void)fileOfObject(view, object);
+  for (const auto& object : objects)
+    if (!fileOfObject(view, object)) (void)trashKeepsObjects(view, object.inode, object.generation);
 }
 
 void touchRecords(const View& view, const std::string& from, size_t count) {

@@ -25,7 +25,7 @@ void touchBatch(const View& view, const std::vector<BatchedChange>& changes);
 
 // The largest page that `files` can read next, and the other holders of those files' objects.
 void touchFiles(const View& view, FileCursor files);
-// The files that these objects belong to.
+// The files that these objects belong to, also in the trash.
 void touchOwners(const View& view, const std::vector<ObjectId>& objects);
 void touchRecords(const View& view, const std::string& from, size_t count);
 

@@ -87,7 +87,7 @@ ChainService::ChainService(const Parts& parts)
       adoption_(supervisor_.table(), chains::Duration(parts.options.ostTerm / kj::NANOSECONDS),
                 now()),
       updates_(parts.osts),
-      progress_(parts.osts) {
+      progress_(parts.osts, parts.store) {
   for (const auto& [index, ost] : parts_.osts.all()) locate(ost);
   takeConfig();
   std::vector<ChainRow> rows;

@@ -1,12 +1,26 @@
 #include "mds/cluster/replication/ost_progress.h"
 
+#include <kj/exception.h>
+
+#include <algorithm>
+
 #include "mds/replica/net/wire.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::mds {
 
 namespace {
 
 constexpr size_t kCorruptObjectsListedMax = 16, kListedObjectIdBytes = 16;
+
+// False if a corrupt record hides the answer.
+bool isScrubbedObjectInTrash(Store& store, const std::string& id) {
+  bool isKept = false;
+  (void)kj::runCatchingExceptions(
+      [&] { isKept = isOnlyInTrash(*store.snapshot(), decodeObjectId(bytes(id).begin())); });
+  return isKept;
+}
 
 }  // namespace
 
@@ -69,7 +83,10 @@ void OstProgress::encodeResyncs(ChainId first, ChainId last,
 void OstProgress::encodeScrub(uint32_t ost, rpc::OstReplication::Builder out) const {
   const auto found = scrubs_.find(ost);
   if (found == scrubs_.end()) return;
-  const Scrub& scrub = found->second;
+  Scrub scrub = found->second;
+  const uint64_t kept = std::erase_if(
+      scrub.corruptObjects, [this](const auto& id) { return isScrubbedObjectInTrash(store_, id); });
+  scrub.corrupt -= std::min(scrub.corrupt, kept);
   auto status = out.initScrub();
   status.setRunning(scrub.running);
   status.setStartedSeconds(scrub.startedSeconds);

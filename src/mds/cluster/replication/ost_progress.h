@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "mds/cluster/map/cluster_map.h"
+#include "mds/state/store/store.h"
 #include "oss.capnp.h"
 
 namespace trainfs::mds {
@@ -22,12 +23,13 @@ class OstProgress {
     uint64_t objectsStuck = 0;
   };
 
-  explicit OstProgress(const OstTable& osts) : osts_(osts) {}
+  OstProgress(const OstTable& osts, Store& store) : osts_(osts), store_(store) {}
 
   void take(uint32_t ost, rpc::OstStats::Reader stats);
   // Those of the chains' current epochs, by ascending chain.
   std::vector<Resync> resyncs() const;
   void encodeResyncs(ChainId first, ChainId last, rpc::ReplicationStatus::Builder out) const;
+  // Leaves out the corrupt objects that the OST has named and that only this MDT's trash has.
   void encodeScrub(uint32_t ost, rpc::OstReplication::Builder out) const;
 
  private:
@@ -39,6 +41,7 @@ class OstProgress {
   };
 
   const OstTable& osts_;
+  Store& store_;
   std::map<uint32_t, Resync> resyncs_;  // by chain
   std::map<uint32_t, Scrub> scrubs_;    // by OST
 };

@@ -8,6 +8,7 @@
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/kept_scan.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -27,14 +28,14 @@ using SizedObjects = std::vector<std::pair<ObjectId, uint64_t>>;  // with their 
 // Adds the objects of the file that the OST had or may have had. The `exists` flags alone are not
 // enough while the file is open for writing, because a writer reports them late.
 void addObjectsOn(uint32_t index, const View& view, const InodeRecord& record,
-                  SizedObjects& objects) {
+                  const KeptInode* kept, SizedObjects& objects) {
   const InodeId inode = record.attributes.inode;
   const auto layout = decodeLayoutOf(record);
   for (const auto& [object, chain, exists] : striping::objectsOf(inode, layout, false)) {
     if (chain.value != index) continue;
     const uint64_t sizeBytes =
         striping::objectSize(layout, object.component, object.stripe, record.attributes.sizeBytes);
-    if (!sessionsOf(view, Relation::kWriter, inode).empty())
+    if (kept != nullptr ? kept->needsSize : !sessionsOf(view, Relation::kWriter, inode).empty())
       objects.emplace_back(object, kFileBytesMax);
     else if (exists)
       objects.emplace_back(object, sizeBytes);
@@ -43,11 +44,11 @@ void addObjectsOn(uint32_t index, const View& view, const InodeRecord& record,
 
 SizedObjects nextObjectsOn(uint32_t index, const View& view, FileCursor& files) {
   SizedObjects objects;
-  ScanPage page({.workMax = kRecreatedPerPage, .skipsCorrupt = true});
-  files.advance(view, page, [&](const InodeRecord& record) {
+  const ScanPage::Rules rules{.workMax = kRecreatedPerPage, .skipsCorrupt = true};
+  advanceWithKept(view, files, rules, [&](const InodeRecord& record, const KeptInode* kept) {
     const size_t before = objects.size();
-    addObjectsOn(index, view, record, objects);
-    page.addWork(objects.size() - before);
+    addObjectsOn(index, view, record, kept, objects);
+    return objects.size() - before;
   });
   return objects;
 }

@@ -14,6 +14,7 @@
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/reserved_numbers.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -59,8 +60,9 @@ bool isToBeDestroyed(const View& view, const ObjectId& object) {
 
 // A client may have written it for a file whose create is still on its way.
 // Or a mover has, for a layout that is not installed yet.
+// Or the trash keeps it, and a restored file may get it.
 bool isReserved(const View& view, const ObjectId& object) {
-  if (isMoveTarget(view, object)) return true;
+  if (isMoveTarget(view, object) || isOnlyInTrash(view, object)) return true;
   return mayBeReserved(view, object.inode);
 }
 

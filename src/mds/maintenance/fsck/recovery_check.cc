@@ -12,6 +12,7 @@
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/reserved_numbers.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -28,6 +29,7 @@ bool isKnownObject(const View& view, const ObjectId& object) {
     return object.component < components.size() && components[object.component].instantiated();
   }
   return isMoveTarget(view, object) || mayBeReserved(view, object.inode) ||
+         trashKeepsObjects(view, object.inode, object.generation) ||
          view.get(garbageKey(object.inode, object.generation)) ||
          view.get(replacedKey(object.inode, object.generation));
 }

@@ -9,6 +9,7 @@
 #include "mds/state/model/acl.h"
 #include "mds/state/model/command_record.h"
 #include "mds/state/model/table_records.h"
+#include "mds/state/model/trash_keys.h"
 #include "mds/state/namespace/buckets/origin_check.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
@@ -19,6 +20,7 @@
 #include "mds/state/namespace/recount.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/snapshot_pins.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "trainfs/protocol/acl_names.h"
 #include "trainfs/protocol/chain.h"
 
@@ -36,9 +38,15 @@ int64_t beyond(uint64_t used, uint64_t counted) {
 }  // namespace
 
 StoreCheck::StoreCheck(const View& view, Report report)
-    : view_(view), report_(std::move(report)), mdt_(mdtIndex(view)), nextInode_(nextInode(view)) {}
+    : view_(view), report_(std::move(report)), mdt_(mdtIndex(view)), nextInode_(nextInode(view)) {
+  if (!mayHaveTrash(view)) return;
+  trash_.emplace(view, [this](std::string text, MendOp mend) {
+    report_({std::move(text), std::move(mend)});
+  });
+}
 
 bool StoreCheck::goOn(uint64_t records) {
+  if (hasVisitedAll_) return trash_ && trash_->finish(records);
   budget_ = records;
   if (auto count = std::exchange(unfinished_, std::nullopt)) {
     KJ_IF_MAYBE (damage, kj::runCatchingExceptions([&] { countSubdirectories(*count); }))
@@ -64,7 +72,8 @@ bool StoreCheck::goOn(uint64_t records) {
   if (all) checkUsages();
   if (all && !totals_.isConsistent())
     report_({"wrong directory totals", {.key = std::string(kTotalsPrefix)}});
-  return !all;
+  hasVisitedAll_ = all;
+  return !all || (trash_ && trash_->finish(budget_));
 }
 
 void StoreCheck::problem(const std::string& what, uint64_t id) {
@@ -73,6 +82,7 @@ void StoreCheck::problem(const std::string& what, uint64_t id) {
 
 void StoreCheck::visit(std::string_view key, std::string_view value) {
   totals_.visit(key, value);
+  if (trash_ && key.starts_with(kTrashPrefix)) return trash_->visit(key, value);
   switch (key[0]) {
     case 'I':
       return visitInode(key, value);

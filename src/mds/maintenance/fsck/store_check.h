@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "mds/maintenance/fsck/totals_check.h"
+#include "mds/maintenance/fsck/trash_check.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
 #include "mds/state/store/store.h"
@@ -85,6 +86,8 @@ class StoreCheck {
   uint64_t seen_ = 0;
   Usages charged_, used_;  // as the store has them, and as the inodes make them
   TotalsCheck totals_{view_};
+  std::optional<TrashCheck> trash_;  // if the store may have a trash
+  bool hasVisitedAll_ = false;
 };
 
 }  // namespace trainfs::mds

@@ -3,14 +3,17 @@
 #include <kj/debug.h>
 
 #include <algorithm>
+#include <string>
 #include <vector>
 
 #include "mds/replica/log/batch.h"
 #include "mds/replica/log/journal.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
+#include "mds/state/model/trash_keys.h"
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/trash_repair.h"
 #include "mds/state/ops/state_machine.h"
 #include "process/start_number.h"
 
@@ -58,6 +61,16 @@ void applyWholeLog(Journal& journal) {
     applyEntry(journal.store(), readEntry(journal, index), index);
   }
   checkpointAll(journal);
+}
+
+void dropUntrustedTrash(Journal& journal) {
+  if (!journal.store().snapshot()->hasAny(kKeptHoldersPrefix)) return;
+  for (std::string from(kKeptHoldersPrefix); !from.empty();) {
+    if (journal.store().makeRoom() != Room::kPlenty) journal.checkpoint();
+    const auto txn = journal.store().begin();
+    from = dropKeptClonesOfLiveFiles(*txn, from);
+    txn->commit();
+  }
 }
 
 // A member may have missed changes since, so no row can be trusted. A corrupt row stays as it is.
@@ -115,6 +128,7 @@ NewGeneration startGeneration(Journal& journal, const Member& self, Time now,
   applyWholeLog(journal);
 
   // No command makes these changes. That is safe because every further replica copies the store.
+  dropUntrustedTrash(journal);
   const uint64_t barrier = result.lastIndex + 1;
   journal.append(barrier, {{.term = term, .kind = LogEntry::Kind::kBarrier}});
   {

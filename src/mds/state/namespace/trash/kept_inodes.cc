@@ -18,7 +18,8 @@ namespace trainfs::mds {
 namespace {
 
 uint64_t addClamped(uint64_t value, int64_t more) {
-  return more < 0 ? value - std::min(value, static_cast<uint64_t>(-more)) : value + more;
+  const auto amount = static_cast<uint64_t>(more);
+  return more < 0 ? value - std::min(value, 0 - amount) : value + amount;
 }
 
 }  // namespace

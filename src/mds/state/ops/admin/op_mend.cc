@@ -10,6 +10,7 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/accounting/totals_ledger.h"
 #include "mds/state/model/acl.h"
+#include "mds/state/model/trash_keys.h"
 #include "mds/state/namespace/buckets/origin_check.h"
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/directory.h"
@@ -23,6 +24,8 @@
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/tiered_table.h"
 #include "mds/state/namespace/snapshot_pins.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
+#include "mds/state/namespace/trash/trash_repair.h"
 #include "mds/state/ops/op_run.h"
 #include "mds/state/txn/parts.h"
 #include "trainfs/protocol/acl_names.h"
@@ -40,6 +43,7 @@ class Mender {
     if (op_.key.starts_with('I')) return mendInode(inodeOfKey(op_.key));
     if (op_.key.starts_with('Q')) return mendUsage();
     if (op_.key == kTotalsPrefix) return mendTotals();
+    if (op_.key.starts_with(kTrashPrefix) && mayHaveTrash(txn_)) return mendTrashRecord(txn_, op_);
     auto found = txn_.get(op_.key);
     if (!found) return;
     std::string value(*found);  // a change takes the store's away
