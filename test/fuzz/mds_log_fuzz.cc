@@ -35,6 +35,7 @@ std::vector<std::string> someCommands() {
                                      .op = op}));
   }
   require(kinds.size() == std::variant_size_v<Operation>);
+  encoded.push_back(encodeCommand(commandWithTrash()));
   return encoded;
 }
 

@@ -3,7 +3,7 @@
 # (default: build/). `upgraded` formats at level 0 and runs `tfs upgrade` last, so that the log ends with its work. Needs root.
 #
 # A sample is a minicluster directory with two MDTs and two OSTs, and `tree`, the output of list_tree.py.
-# Unless it is `upgraded`, it has write-behind, queued renames and keys.
+# Unless it is `upgraded`, it has write-behind, queued renames, keys and a trash.
 # The keys and their authority belong to the sample alone, and protect nothing.
 # Name an `upgraded` one levelN-upgraded-ENDING. From level 12 on, only those have the commands that count the totals.
 # Never replace a sample: it stands for the targets that users have. Add new ones for each feature level.
@@ -161,6 +161,40 @@ use_bucket() {
   "$tfs" hsm_release "$mnt/linked/late"
 }
 
+# Leaves the tree `trashed` in the trash, with each kind of record. It expires after a year, which is the longest time.
+# The files avoid OST 0, which is so small that the MDS might purge them.
+fill_trash() {
+  local top=$mnt/trashed
+  "$tfs" set_param trash=$((365 * 86400)) trash-min-age=0 "$mnt"
+  "$tfs" mkdir -i 0 "$top"
+  "$tfs" setstripe -i 1 -c 1 "$top"
+  "$tfs" mkdir -i 1 "$top/remote"
+  "$tfs" mkdir -c 2 "$top/striped"
+  for number in $(seq 6); do echo "$number" >"$top/striped/$number"; done
+  text 100000 >"$top/file"
+  "$tfs" clone "$top/file" "$top/clone"
+  ln "$top/file" "$top/remote/link"
+  ln -s file "$top/symlink"
+  "$tfs" setstripe -E 64K -L mdt -E -1 -c 1 "$top/on_the_mdt"
+  echo small >"$top/on_the_mdt"
+  setfattr -n user.label -v value "$top/file"
+  setfacl -m u:1234:rx "$top/remote"
+  "$tfs" mkdir -i 0 "$mnt/revived"
+  "$tfs" mkdir -i 1 "$mnt/revived/remote"
+  "$tfs" setstripe -i 1 -c 1 "$mnt/revived/file"
+  echo revived >"$mnt/revived/file"
+  find "$top" "$mnt/revived" -type f -exec sync {} +
+  sleep 5 # MDT1 gets the parameters within two seconds.
+  rm -r "$top"
+  sync "$mnt"
+}
+# In a crashed sample, these commands are in the log of MDT0.
+use_trash() {
+  rm -r "$mnt/revived"
+  sync "$mnt"
+  "$tfs" trash restore "$mnt/revived" >/dev/null
+}
+
 # Leaves a resync cursor on both OSTs, and on OST 0 an owed mark with an epoch behind it. A crashed sample cannot use
 # them, because its OSTs get new verifiers.
 interrupt_resync() {
@@ -227,12 +261,15 @@ log_tree_steps() {
   cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
   use_bucket &
   local using=$!
+  use_trash &
+  local restoring=$!
   "$tfs" mkdir -i 0 "$mnt/counted/remote/back/new"
   for name in deleted last; do "$tfs" snapshot create "$mnt/paged" $name; done
   "$tfs" snapshot delete "$mnt/paged" deleted
   pin_snapshot # While the totals travel, because the crash must come before the next checkpoint.
   until_true 60 totals_match counted '"directories": ?4\b'
   wait $using
+  wait $restoring
 }
 # Leaves a batch with each kind of change of write-behind in the log of MDT0. It takes the hold of `held`.
 log_queued_tree() {
@@ -296,6 +333,8 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 [ -n "$upgraded" ] || share
 [ -n "$upgraded" ] || link_bucket
 [ -n "$upgraded" ] || [ "$ending" = crashed ] || use_bucket
+[ -n "$upgraded" ] || fill_trash
+[ -n "$upgraded" ] || [ "$ending" = crashed ] || use_trash
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
 [ -n "$upgraded" ] || until_true 60 totals_match tree '"settled": ?true'

@@ -26,7 +26,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
-  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level16}-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level17}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)
@@ -93,6 +93,22 @@ bucket_flags() {
   "$tfs" hsm_state --json "$@" | python3 -c 'import json, sys; [print(each["path"], each["flags"]) for each in map(json.loads, sys.stdin)]'
 }
 
+# The trash keeps nothing for over a year. An older sample shows that its records can expire, also during a restore.
+restores_from_trash() {
+  if (($(date +%s) - $(stat -c %Y "$cluster/tree") > 364 * 86400)); then
+    "$tfs" trash restore "$mnt/trashed" >/dev/null 2>&1 || true
+    return
+  fi
+  "$tfs" trash restore "$mnt/trashed" >/dev/null || fail "$name: the tree in the trash cannot be restored"
+  expect "$(seq 6)" cat "$mnt"/trashed/striped/{1..6}
+  expect "2 100000" stat -c '%h %s' "$mnt/trashed/remote/link"
+  expect 1 grep -c '^96 ' "$mnt/trashed/clone"
+  cmp "$mnt/trashed/symlink" "$mnt/trashed/clone"
+  expect small cat "$mnt/trashed/on_the_mdt"
+  expect value getfattr --absolute-names --only-values -n user.label "$mnt/trashed/file"
+  grep -qx user:1234:r-x <(getfacl -np "$mnt/trashed/remote") || fail "$name: the ACL in the trash is lost"
+}
+
 has_its_contents() {
   python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >found
   diff "$cluster/tree" found || fail "$name: the tree differs"
@@ -120,6 +136,7 @@ has_its_contents() {
     [[ $name != *-crashed.* ]] || until_true 60 totals_match counted '"directories": ?4\b'
   fi
   [ "$filled_at" -lt 13 ] || has_bucket_files
+  [ "$filled_at" -lt 17 ] || expect revived cat "$mnt/revived/file"
   expect "write-behind=$((filled_at >= 11))" "$tfs" get_param write-behind "$mnt"
   [ "$filled_at" -lt 16 ] || expect queued-renames=1 "$tfs" get_param queued-renames "$mnt"
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
@@ -154,6 +171,7 @@ if [ -e "$mnt/lost" ]; then
   rm "$mnt/lost"
 fi
 has_its_contents
+[ "$filled_at" -lt 17 ] || restores_from_trash
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
 # The idle session of the dead process would block a higher level for minutes.

@@ -26,6 +26,16 @@ inline BatchOp batchOfRenames() {
   return op;
 }
 
+// A command of kLevelTrash with the parts of the trash, and a decision on what it removes.
+inline Command commandWithTrash() {
+  const RemovedName name{RemovedName::kReference, 3, {4, 5}, "h", {6}, 7, 8, 9, 10, 11, 12, "a", 13,
+                         {{14, {15, 16}, 17}}};
+  const Parts parts{.removals = {{{{1}, "n", 2}, name, true}},
+                    .revivals = {{{1}, {2}, {{3}, 4}, 5, {6, 7}}},
+                    .restored = {{{8}, "r", 9}}};
+  return {{1}, 2, 3, {4, 5, {6}}, {7, 8}, PrepareOp{7, parts}, {{1, 2}, {3, 4}, 5, 6, "h"}};
+}
+
 inline std::vector<Operation> oneOfEachOperation() {
   using Kind = BatchedChange::Kind;
   auto layout = *striping::place(
@@ -139,7 +149,11 @@ inline std::vector<Operation> oneOfEachOperation() {
           AdoptOp{{1}, origin, 2, true, true, 3},
           BeginFillsOp{{BeginFillOp{{1}, origin, {2}, layout}}},
           EndFillsOp{{EndedFill{{{1}, {2}, origin}, 3}}},
-          PinSnapshotOp{{1}, {2}, {3, 4}}};
+          PinSnapshotOp{{1}, {2}, {3, 4}},
+          TrashOp{{{TrashAction::kDestroy, {{1}, "n", 2}},
+                   {TrashAction::kRestore, {{1}, "n", 2}, {3}, {4}, {5}, "m", 6},
+                   {.kind = TrashAction::kSetMtime, .inode = {7}, .mtime = {8, 9}}},
+                  10}};
 }
 
 }  // namespace trainfs::mds

@@ -155,6 +155,9 @@ constexpr LoggedForm kLoggedForms[] = {
     {"EndFills", 77, 15,
      "01(3)01(7)02(7)06(3)6275636b657405(3)612f6b657907(3)76657273696f6e04(3)6574616701(7)03(3)"},
     {"PinSnapshot", 78, 16, "01(7)02(7)03(7)04(3)"},
+    {"Trash", 79, 17,
+     "03(3)0101(7)01(3)6e02(7)0301(7)01(3)6e02(7)03(7)04(7)05(7)01(3)6d06(3)05(20)07(7)08(7)09(3)"
+     "0a(7)(32)"},
 };
 
 std::string expand(std::string_view form, const Layout& layout) {
@@ -210,6 +213,22 @@ TEST_CASE("a hold with a series of layouts keeps its bytes in the log") {
   CHECK(bytes.front() == 25);
   CHECK(bytes.ends_with(expand("01(7)e803(6)01(3)L02(3)05(3)06(3)", layout)));
   CHECK(encodeCommand(decodeCommand(bytes)) == bytes);
+}
+
+TEST_CASE("the parts of the trash and the leader's decision keep their bytes in the log") {
+  const std::string expected = expand(
+      "1a1b01(7)020003(7)04(3)05(3)01(3)06(3)07(7)08(3)07(7)(21)"
+      "01(3)01(7)01(3)6e02(7)0203(7)04(3)05(7)01(3)6806(7)0708(3)09(7)0a(3)0b(3)0c(3)01(3)610d(3)"
+      "01000e(7)0f(7)10(3)11(7)01"
+      "01(3)01(7)02(7)03(7)04(7)05(3)06(3)07(7)"
+      "01(3)08(7)01(3)7209(7)"
+      "02(3)01(7)02(7)03(7)04(3)05(3)06(7)01(3)68",
+      {});
+  CHECK(encodeCommand(commandWithTrash()) == expected);
+  CHECK(encodeCommand(decodeCommand(expected)) == expected);
+  CHECK_THROWS(decodeCommand('\x19' + expected.substr(1)));
+  CHECK(encodeCommand({.op = UnlinkOp{}}).front() == 9);
+  CHECK(encodeCommand({.op = UnlinkOp{}, .trashing = {.removals = {1}}}).front() == 26);
 }
 
 TEST_CASE("an operation needs a higher level only if it uses a newer field") {

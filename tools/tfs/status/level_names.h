@@ -25,7 +25,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
       "directories that are linked to S3 buckets",
       "lasting detection of restored OST disks",
       "protection of the last copy of linked files",
-      "queued renames, snapshot mounts, and cheaper small files"};
+      "queued renames, snapshot mounts, and cheaper small files",
+      "a trash for removed files"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }
