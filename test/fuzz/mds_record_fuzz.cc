@@ -8,8 +8,11 @@
 #include "mds/state/model/records.h"
 #include "mds/state/model/table_records.h"
 #include "mds/state/model/totals_record.h"
+#include "mds/state/model/trash_keys.h"
+#include "mds/state/model/trash_records.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/moves.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "mds/state/settings/cluster_config.h"
 #include "refusal.h"
 #include "striping/layout_record.h"
@@ -81,7 +84,14 @@ std::vector<std::string> fuzz::seeds() {
       encodeTableChunk(kFileHeatTable, TableEntries{{.inode = {5}}, {.inode = {6}}}),
       tableChunkKey(kFileHeatTable.id, 1, {5}),
       encodeOrigin({{"bucket", "a/key", "version", "etag", 1}, true, true, 2, 3, 4}),
-      encodeBucketLink({"bucket", {1}, "s3://bucket/", true, 2, 3, 4})};
+      encodeBucketLink({"bucket", {1}, "s3://bucket/", true, 2, 3, 4}),
+      removedNameKey({{1}, "name", 2}),
+      removalAgeKey(3, {{1}, "name", 2}),
+      keptHolderKey({1}, 2, {3}),
+      trashChainKey({1}, 2),
+      encodeRemovedName({.kind = RemovedName::kClosing, .node = "node", .notes = {{1, {2, 3}, 4}}}),
+      encodeRemovalNotes({{1, {2, 3}, 4}}),
+      encodeTrashUsage({1, 2})};
   for (size_t i = 0; i < seeds.size(); ++i) seeds[i].insert(seeds[i].begin(), static_cast<char>(i));
   const Layout placed{.generation = 1, .components = {{.stripeCount = 1, .chains = {{7}}}}};
   constexpr size_t kReservationSeed = 20;
@@ -89,6 +99,13 @@ std::vector<std::string> fuzz::seeds() {
   range.put(seeds[kReservationSeed][0]).put(uint8_t{2}).put(uint64_t{2}).put(uint64_t{1});
   range.putString(striping::encodeLayout(placed)).putString(std::string(8, '\0')).putString("\2");
   seeds.push_back(range.take());
+  file.layout = striping::encodeLayout(
+      {.generation = 1, .components = {{.stripeCount = 1, .chains = {{7}}, .exists = {true}}}});
+  file.attributes.sizeBytes = file.attributes.usedBytes = 5000;
+  seeds.push_back('\xff' + encodeKeptInode({.references = 1,
+                                            .record = encodeInode(file),
+                                            .xattrs = {{"user.x", "y"}},
+                                            .isCounted = true}));
   return seeds;
 }
 
@@ -140,7 +157,27 @@ void decodeAsBucketRecords(std::string_view bytes) {
   if (const auto link = decodeBucketLink(bytes)) require(encodeBucketLink(*link) == bytes);
 }
 
+void decodeAsTrash(std::string_view bytes) {
+  if (const auto name = decodeRemovedName(bytes)) require(encodeRemovedName(*name) == bytes);
+  if (const auto notes = decodeRemovalNotes(bytes)) require(encodeRemovalNotes(*notes) == bytes);
+  if (const auto usage = decodeTrashUsage(bytes)) require(encodeTrashUsage(*usage) == bytes);
+  if (const auto sum = decodeTrashBytes(bytes)) require(encodeTrashBytes(*sum) == bytes);
+  if (const auto kept = decodeKeptInode(bytes)) {
+    require(encodeKeptInode(*kept) == bytes);
+    chainBytesOf({5}, *kept);
+  }
+  const auto isKey = [&](const std::string& key) { return key.substr(2) == bytes.substr(2); };
+  if (const auto id = parseRemovedNameKey(bytes)) require(isKey(removedNameKey(*id)));
+  if (const auto age = parseRemovalAgeKey(bytes))
+    require(isKey(removalAgeKey(age->first, age->second)));
+  if (const auto uid = parseTrashUserKey(bytes)) require(isKey(trashUserKey(*uid)));
+  if (const auto owner = parseTrashChainKey(bytes))
+    require(isKey(trashChainKey(owner->first, owner->second)));
+  inodeOfTrashKey(bytes);
+}
+
 void decodeAs(uint8_t kind, std::string_view bytes) {
+  decodeAsTrash(bytes);
   decodeAsBucketRecords(bytes);
   decodeAsTables(bytes);
   switch (kind) {

@@ -6,6 +6,7 @@
 #include "lib/cpp/store_problems.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/ops/state_machine.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::object_check_test {
@@ -131,6 +132,38 @@ TEST_CASE("only objects that are certain to be nobody's are removed") {
   for (auto& object : {unreported, open, before, after, nextLayout, nextComponent})
     CHECK(objects.contains(object));
   CHECK(checkObjects(fixture).problems.size() == 4);
+}
+
+TEST_CASE("the objects of a file in the trash are neither leftovers nor missing") {
+  Fixture fixture;
+  OstClient ost(fixture, 0);
+  REQUIRE(ost.registerOst() == 0);
+  Client client(fixture, "a");
+  client.open();
+  std::vector<std::string> objects;
+  for (const auto* name : {"whole", "missing"}) {
+    const auto file = client.create(name, /*writing=*/true);
+    objects.push_back(objectsOf(fixture, file).front());
+    client.execute([&](rpc::Operation::Builder op) {
+      auto report = op.initReport();
+      report.setInode(file.value);
+      report.setSizeBytes(1);
+      report.initExists(1);
+    });
+    client.release(file);
+  }
+  ost.notes->objects[objects[0]] = 1;
+  {
+    auto txn = fixture.store.begin();
+    for (const auto* name : {"whole", "missing"}) {
+      const Command command{.op = UnlinkOp{kRootInode, name}, .trashing = {.removals = {1}}};
+      REQUIRE(mds::apply(command, *txn).error == 0);
+    }
+    txn->commit();
+  }
+  CHECK(checkObjects(fixture).problems.empty());
+  CHECK(removeObjects(fixture).empty());
+  CHECK(ost.notes->destroyed.empty());
 }
 
 TEST_CASE("damaged metadata is put right while clients go on, and they forget what they kept") {
