@@ -125,15 +125,20 @@ kj::Promise<bool> TrashPolicy::bypasses(InodeId directory, uint64_t hash) {
       .bypassesTrash(found.above->first, found.above->second);
 }
 
+// The wait counts from the request to the other MDT. So a batch that its client sends again does
+// not overtake its first copy, which would then have an old sequence number.
 std::optional<kj::Promise<void>> TrashPolicy::prepareAll(std::span<const InodeId> directories) {
   std::vector<Entry> awaited;
+  auto deadline = parts_.timer.now();
   for (const InodeId directory : directories) {
     if (directory == kNoInode) continue;
     const auto above = climb({directory, 0}).above;
-    if (above && refresh(*above)) awaited.push_back(*above);
+    if (!above || !refresh(*above)) continue;
+    awaited.push_back(*above);
+    deadline = std::max(deadline, *answers_[*above].askingSince + kBypassWaitMax);
   }
   if (awaited.empty()) return std::nullopt;
-  return awaitAnswers(std::move(awaited)).exclusiveJoin(parts_.timer.afterDelay(kBypassWaitMax));
+  return awaitAnswers(std::move(awaited)).exclusiveJoin(parts_.timer.atTime(deadline));
 }
 
 std::optional<kj::Promise<void>> TrashPolicy::prepare(InodeId directory) {
