@@ -94,7 +94,7 @@ struct TrashNotice {
 struct TrashPage {
   std::string cursor;    // empty: the walk is complete
   uint64_t visited = 0;  // directories and entries that it has looked at
-  TrashCounts done;      // restored or purged. A page whose reply was lost is missing here.
+  TrashCounts done;      // restored or purged. It lacks lost replies and failed commands.
   std::vector<TrashLine> lines;
   std::vector<TrashNotice> notices;
 };

@@ -9,6 +9,7 @@
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/privileges.h"
+#include "mds/state/namespace/trash/revival.h"
 #include "trainfs/protocol/batch.h"
 
 namespace trainfs::mds {
@@ -107,6 +108,22 @@ InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Ident
     if (action.kind == TreeAction::kCopy || action.kind == TreeAction::kCopySealed ||
         action.kind == TreeAction::kTakeAttributes)
       owners.merge(ownersChargedBy(view, identity, action));
+  for (const auto& owner : owners)
+    if (const InodeId held = holdNearLimitOf(view, holds, owner, actions.size()); held != kNoInode)
+      return held;
+  return kNoInode;
+}
+
+InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
+                      const std::vector<TrashAction>& actions) {
+  if (!holds.anyReserved() || ignoresQuotas(identity)) return kNoInode;
+  std::set<QuotaOwner> owners;
+  for (const auto& action : actions) {
+    auto source = action.restores() ? findRestoreSource(view, action.source) : std::nullopt;
+    if (!source) continue;
+    source->record.attributes.project = action.project;
+    for (const auto& owner : chargedOwners(source->record.attributes)) owners.insert(owner);
+  }
   for (const auto& owner : owners)
     if (const InodeId held = holdNearLimitOf(view, holds, owner, actions.size()); held != kNoInode)
       return held;

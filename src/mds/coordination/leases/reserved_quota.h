@@ -25,5 +25,7 @@ InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Ident
                       const Operation& op);
 InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
                       const std::vector<TreeAction>& actions);
+InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
+                      const std::vector<TrashAction>& actions);
 
 }  // namespace trainfs::mds

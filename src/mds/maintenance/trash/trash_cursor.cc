@@ -22,6 +22,8 @@ std::optional<std::vector<TrashPosition>> decodeTrashCursor(std::string_view byt
     if (!in.ok() || phase > TrashPosition::kDone || state > TrashPosition::kLeaving ||
         name.find('\0') != std::string_view::npos)
       return std::nullopt;
+    // Padding would let the cursor grow beyond its limit as the walk descends.
+    if (phase != TrashPosition::kRemoved && !name.empty()) return std::nullopt;
     positions.push_back({mdt, static_cast<TrashPosition::Phase>(phase),
                          static_cast<TrashPosition::State>(state), std::string(name), number});
   }

@@ -14,7 +14,7 @@ namespace trainfs::mds {
 // In one directory. The walk takes its MDTs in ascending order, and the phases on each.
 struct TrashPosition {
   static constexpr size_t kFixedBytes = 16;
-  enum Phase : uint8_t { kEntering, kNotes, kRemoved, kLive, kDone };
+  enum Phase : uint8_t { kEntering, kStarting, kRemoved, kLive, kDone };
   enum State : uint8_t { kAfter, kInside, kLeaving };  // the entry
 
   uint16_t mdt = 0;

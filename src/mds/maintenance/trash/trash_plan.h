@@ -26,6 +26,7 @@ using KeptId = std::pair<uint16_t, InodeId>;  // with the MDT to ask
 struct TrashSurroundings {
   std::map<PlaceId, Result<SeenPlace>> places;  // of other MDTs
   std::map<KeptId, KeptFacts> kept;             // likewise
+  TrashPage page = {};                          // of the step so far; the plan continues it
   bool makesTarget = false;  // the MDT that has the deepest level of the cursor needs one
   // The store may lag behind the inode, or another MDT is about to change it.
   std::function<bool(InodeId)> isBusy = [](InodeId) { return false; };
@@ -53,6 +54,7 @@ struct TrashPlan {
   std::map<uint16_t, std::vector<TrashAction>> purgesElsewhere;
   std::optional<JointRestore> joint;
   TrashPage page;
+  bool hasSecretCursor = false;  // it has a name that the caller may not see
 
   // What the next round needs; at most one.
   InodeId busy;
@@ -67,7 +69,8 @@ Result<TrashPlan> planTrashRound(const View& view, const TrashWalkPart& part,
                                  const TrashSurroundings& surroundings);
 KeptFacts describeKept(const View& view, InodeId inode, const std::function<bool(ChainId)>& isLost);
 
-// A page ends when its lines and notices reach this size, so that two of them fit into a message.
+// A page ends with the line or notice that reaches this size. A message has space for such a page,
+// and for one that is not full before it.
 inline constexpr size_t kTrashReportBytes = 2048;
 size_t reportBytesOf(const TrashPage& page);
 // Merges the line into that of its removal, if the request is not for single entries.

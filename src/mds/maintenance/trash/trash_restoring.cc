@@ -15,7 +15,6 @@
 #include "mds/state/namespace/names.h"
 #include "mds/state/namespace/trash/removed_names.h"
 #include "protocol/permissions.h"
-#include "striping/directory_stripes.h"
 
 namespace trainfs::mds {
 namespace {
@@ -32,6 +31,12 @@ std::span<const RemovalNote> selectNotes(const RemovalNotes& notes, const TrashF
       return std::span(notes).subspan(i);
   }
   return {};
+}
+
+uint64_t countMissedIn(const RemovalNotes& notes, const TrashFilter& filter) {
+  uint64_t missed = 0;
+  for (const auto& note : selectNotes(notes, filter)) missed += note.missed;
+  return missed;
 }
 
 // It keeps its project, unless it comes to a directory that passes on another than its old one did.
@@ -67,26 +72,27 @@ class TrashRestoring final : public TrashWalk {
     return frame.isSelected ? report(makeTarget(child), frame.path) : Next::kGoOn;
   }
 
-  void enter(Level& level, const RestoreSource* source, bool isMissing) override {
+  void enter(Level& level, const RestoreSource& source) override {
     auto& frame = level.frame;
-    if (source != nullptr)
-      frame.isOwnTarget |= frame.target != kNoInode && source->restoredAs == frame.target;
-    else if (frame.isSelected && isMissing)
-      notice(TrashNotice::kExpired, frame.path);
-    else if (frame.isSelected)
+    frame.isOwnTarget |= frame.target != kNoInode && source.restoredAs == frame.target;
+  }
+
+  // The entries of other users do not make the restore of a shared directory a partial one.
+  void passForbidden(const Level& level) override {
+    const auto& frame = level.frame;
+    if (!frame.isSelected && (frame.isLive || request_.filter.removal == 0)) return;
+    const auto& notices = plan_.page.notices;
+    if (notices.empty() || notices.back().path != frame.path)
       notice(TrashNotice::kRefused, frame.path, EACCES);
   }
 
-  void beginEntries(const Level& level) override {
-    const auto& frame = level.frame;
-    const auto notes = removalNotesOf(view_, frame.directory);
-    if (!notes && frame.isSelected) notice(TrashNotice::kExpired, frame.path);
-    if (!notes || !frame.mayList) return;
-    uint64_t missed = 0;
-    for (const auto& note : selectNotes(*notes, request_.filter)) missed += note.missed;
-    // The notes of an existing directory never expire, so only a certain match counts.
-    if (missed != 0 && (request_.filter.removal != 0 || frame.isSelected))
-      notice(TrashNotice::kIncomplete, frame.path, missed);
+  // The notes of an existing directory never expire, so only a certain match counts. They come
+  // after the entries, which can be purged while the walk is in the directory.
+  void endEntries(const Level& level) override {
+    if (request_.filter.removal == 0) return;
+    const auto notes = removalNotesOf(view_, level.frame.directory);
+    if (const uint64_t missed = notes ? countMissedIn(*notes, request_.filter) : 0; missed != 0)
+      notice(TrashNotice::kIncomplete, level.frame.path, missed);
   }
 
   Next prepareHandOver(Level& level) override {
@@ -99,16 +105,9 @@ class TrashRestoring final : public TrashWalk {
 
   Next leave(Level& level, const RestoreSource& source) override {
     const auto& frame = level.frame;
-    if (!frame.isSelected) return Next::kGoOn;
-    if (frame.isOwnTarget && setMtime(frame, source) == Next::kStop) return Next::kStop;
-    if ((source.record.attributes.flags & kBypassesTrash) != 0)
-      notice(TrashNotice::kBypassed, frame.path);
-    return Next::kGoOn;
-  }
-
-  Next setMtime(const TrashFrame& frame, const RestoreSource& source) {
+    if (!frame.isSelected || !frame.isOwnTarget) return Next::kGoOn;
     std::optional<Time> mtime;
-    for (const uint16_t mdt : striping::mdtsOf(source.record.stripes, frame.directory)) {
+    for (const uint16_t mdt : trashMdtsOf(source.record)) {
       const auto facts = factsOf(mdt, frame.directory);
       if (!facts) return Next::kStop;
       if (!facts->notes) continue;
@@ -130,11 +129,44 @@ class TrashRestoring final : public TrashWalk {
     return Next::kGoOn;
   }
 
+  // At most one notice, since the page has space for no more.
+  Next reportMissing(const Removed& directory, const RestoreSource& source) {
+    const auto& attributes = source.record.attributes;
+    const bool isClosed = !user_.controls(attributes) &&
+                          !user_.may(attributes, accessAclIn(source.acls), kMayRead | kMayExecute);
+    if (isClosed && hasChanges()) return Next::kStop;  // they may take its last names
+    bool hasExpired = false, hasNames = false;
+    uint64_t missed = 0;
+    for (const uint16_t mdt : trashMdtsOf(source.record)) {
+      const auto facts = factsOf(mdt, attributes.inode);
+      if (!facts) return Next::kStop;
+      hasExpired |= !facts->notes;
+      hasNames |= facts->hasNames;
+      if (facts->notes) missed += countMissedIn(*facts->notes, request_.filter);
+    }
+    if (hasExpired)
+      notice(TrashNotice::kExpired, directory.path);
+    else if ((attributes.flags & kBypassesTrash) != 0)
+      notice(TrashNotice::kBypassed, directory.path);
+    else if (isClosed && (hasNames || missed != 0))
+      notice(TrashNotice::kRefused, directory.path, EACCES);
+    else if (missed != 0 && request_.filter.removal == 0)  // otherwise endEntries() has reported it
+      notice(TrashNotice::kIncomplete, directory.path, missed);
+    return Next::kGoOn;
+  }
+
   // The record stays where a repeated request has to find what this one has reported.
   Next leaveRemoved(const Removed& directory) override {
+    const InodeId inode = directory.name.inode;
+    const auto facts = factsOf(inode.birthMdt(), inode);
+    if (!facts) return Next::kStop;
+    const auto& source = facts->source;
+    if (!source)
+      notice(TrashNotice::kExpired, directory.path);
+    else if (reportMissing(directory, *source) == Next::kStop)
+      return Next::kStop;
     if (directory.name.kind != RemovedName::kName) return Next::kGoOn;
-    const auto source = findRestoreSource(view_, directory.name.inode);
-    const bool mayGo = source && source->record.stripes.empty() &&
+    const bool mayGo = inode.birthMdt() == mdt_ && source && source->record.stripes.empty() &&
                        (source->record.attributes.flags & kBypassesTrash) == 0 &&
                        directory.path != request_.path;
     plan_.actions.push_back(
@@ -159,6 +191,11 @@ class TrashRestoring final : public TrashWalk {
     const auto facts = factsOf(frame.directory.birthMdt(), frame.directory);
     if (!facts) return kWalkMustStop;
     if (!facts->source || !facts->source->record.isDirectory()) return kSourceHasExpired;
+    // It would stay empty, and count for its owner's quota.
+    const auto& attributes = facts->source->record.attributes;
+    if (!frame.isSelected && !user_.controls(attributes) &&
+        !user_.may(attributes, accessAclIn(facts->source->acls), kMayWrite | kMayExecute))
+      return Errno(EACCES);
     const auto made = add(TrashAction::kRestoreDirectory, level.removed, *place, *facts->source);
     if (!made) return made.error();
     if (plan_.joint) return kWalkMustStop;
@@ -170,8 +207,6 @@ class TrashRestoring final : public TrashWalk {
   // ---- files ----
 
   Next visitFile(Level& level, const Removed& file) override {
-    const auto place = findFreePlace(level, file.id.name);
-    if (!place) return report(place.error(), file.path);
     const auto facts = factsOf(file.name.inode.birthMdt(), file.name.inode);
     if (!facts) return Next::kStop;
     if (!facts->source || facts->source->record.isDirectory())
@@ -182,6 +217,9 @@ class TrashRestoring final : public TrashWalk {
       notice(source.isWritten ? TrashNotice::kBeingWritten : TrashNotice::kLost, file.path);
       return Next::kSkip;
     }
+    // This can make directories, so it comes after the checks that need none.
+    const auto place = findFreePlace(level, file.id.name);
+    if (!place) return report(place.error(), file.path);
     if (source.isLinked)
       if (const auto good = checkLink(source, *place); !good) return report(good, file.path);
     const auto made = add(TrashAction::kRestore, &file, *place, source);

@@ -10,6 +10,7 @@
 #include "mds/cluster/services/own_commands.h"
 #include "mds/cluster/services/reaper.h"
 #include "mds/coordination/leases/outdated.h"
+#include "mds/coordination/leases/reserved_quota.h"
 #include "mds/maintenance/trash/trash_walk.h"
 #include "mds/maintenance/trees/tree_plan.h"
 #include "mds/readers/readers.h"
@@ -26,6 +27,7 @@ namespace {
 constexpr size_t kTrashStepsMax = 64;
 // A step ends after this time, so that its caller can show progress.
 constexpr kj::Duration kTrashStepTime = 500 * kj::MILLISECONDS;
+constexpr kj::Duration kTrashTurnDelay = 1 * kj::MILLISECONDS;
 // How often a round is planned again after other mutations have overtaken it.
 constexpr int kTrashAttemptsMax = 64;
 constexpr kj::Duration kTrashRetryDelay = 2 * kj::MILLISECONDS;  // times the number of attempts
@@ -127,7 +129,7 @@ kj::Promise<Result<TrashPage>> TrashService::step(TrashWalkPart part) {
     if (!destination) co_return destination.error();
     part.destination = *destination;
   }
-  auto result = co_await walkTrash(std::move(part));
+  auto result = co_await runWalk(std::move(part), true);
   if (!result) co_return result.error();
   co_return std::move(result->page);
 }
@@ -152,40 +154,54 @@ kj::Promise<Result<InodeId>> TrashService::findDestination(const TrashWalkPart& 
 
 // ---- rounds ----
 
-kj::Promise<Result<TrashWalkResult>> TrashService::walkTrash(TrashWalkPart part) {
+kj::Promise<Result<TrashWalkResult>> TrashService::runWalk(TrashWalkPart part, bool isForClient) {
   // The caller's own client cannot know what a step changes, so it is recalled like the others.
   LeaseService::Claim claim(parts_.leases, kMdsItself);
-  Walk walk{std::move(part), claim};
+  Walk walk{std::move(part), claim, isForClient};
   walk.surroundings.isBusy = [this](InodeId inode) {
     return more_.promised.has(inode) || parts_.leases.holds().isHeld(inode);
   };
   walk.surroundings.isLost = [this](ChainId chain) { return isChainLost(parts_.osts, chain); };
+  // What earlier rounds have purged cannot be reported again. The next step meets the failure.
+  try {
+    const Status done = co_await runRounds(walk);
+    if (!done && !walk.mayEndEarly()) co_return done.error();
+  } catch (const kj::Exception&) {
+    if (!walk.mayEndEarly()) throw;
+  }
+  TrashWalkResult result{std::move(walk.surroundings.page), walk.needsTarget};
+  result.page.cursor = std::move(walk.part.request.cursor);
+  co_return std::move(result);
+}
+
+kj::Promise<Status> TrashService::runRounds(Walk& walk) {
   const auto deadline = parts_.timer.now() + kTrashStepTime;
-  const auto first = walk.part.request.cursor;
-  auto& page = walk.result.page;
   for (int attempts = 0;;) {
     const Status round = co_await runRound(walk);
     const int error = round.errnoOrZero();
     if (error == kTreeHasChanged || error == kPlanAnew) {
       if (++attempts == kTrashAttemptsMax) co_return Errno(EAGAIN);
-      claim.covers({});
+      walk.claim.covers({});
       walk.surroundings.places.clear();
       walk.surroundings.kept.clear();
       co_await parts_.timer.afterDelay(attempts * kTrashRetryDelay);
     } else if (!round && round.error() != kRoundHasWaited) {
       co_return round.error();
-    } else if (round) {
-      page.cursor = walk.part.request.cursor;
-      const bool isLate = parts_.timer.now() >= deadline && page.cursor != first;
-      if (walk.isOver || isLate || reportBytesOf(page) >= kTrashReportBytes)
-        co_return std::move(walk.result);
-      co_await kj::evalLast([] {});  // other requests run between two rounds
+    } else if (walk.isOver || (parts_.timer.now() >= deadline && walk.mayEndEarly())) {
+      co_return Done{};
     }
   }
 }
 
-kj::Promise<Status> TrashService::runRound(Walk& walk) {
+// The timer advances only when the loop polls its sockets, so other requests run between two plans.
+kj::Promise<void> TrashService::awaitTurn() {
   while (parts_.choices.clock().awaitsVote()) co_await parts_.choices.clock().changed();
+  while (lastPlanned_ == parts_.timer.now()) co_await parts_.timer.afterDelay(kTrashTurnDelay);
+  lastPlanned_ = parts_.timer.now();
+}
+
+kj::Promise<Status> TrashService::runRound(Walk& walk) {
+  co_await awaitTurn();
   const auto makePlan = [&](const View& view) {
     return planTrashRound(view, walk.part, walk.surroundings);
   };
@@ -203,16 +219,30 @@ kj::Promise<Status> TrashService::runRound(Walk& walk) {
     dropOldFacts(walk.surroundings);
   }
   walk.claim.covers({});
-  walk.part.request.cursor = std::move(plan->page.cursor);
-  addTrashPage(walk.result.page, walk.part.request, std::move(plan->page));
-  walk.result.needsTarget = plan->needsTarget;
-  walk.isOver = plan->needsTarget || walk.part.request.cursor.empty();
-  if (walk.isOver || reportBytesOf(walk.result.page) >= kTrashReportBytes) co_return Done{};
+  auto& cursor = walk.part.request.cursor;
+  if (plan->page.cursor != cursor) walk.hasSecretCursor = plan->hasSecretCursor;
+  cursor = plan->page.cursor;
+  walk.surroundings.page = std::move(plan->page);
+  walk.needsTarget = plan->needsTarget;
+  // If each MDT on the way added to the last one's page, the sum might not fit into a message.
+  const size_t bytesMax = plan->handOver && !walk.isForClient ? 1 : kTrashReportBytes;
+  walk.isOver =
+      walk.needsTarget || cursor.empty() || reportBytesOf(walk.surroundings.page) >= bytesMax;
+  if (walk.isOver) co_return Done{};
   co_return co_await fetchWanted(walk, *plan);
 }
 
 // The plan is from this turn of the event loop.
 kj::Promise<Status> TrashService::commit(Walk& walk, TrashPlan& plan) {
+  auto& holds = parts_.leases.holds();
+  const InodeId nearQuota =
+      holdNearQuota(*parts_.store.snapshot(), holds, walk.part.identity,
+                    plan.joint ? std::vector{plan.joint->action} : plan.actions);
+  if (nearQuota != kNoInode) {
+    walk.claim.covers({});
+    co_await holds.returned(nearQuota);
+    co_return kRoundHasWaited;
+  }
   const bool setsTime = plan.joint && plan.joint->action.kind == TrashAction::kSetMtime;
   if (!walk.claim.covers(outdatedByTrash(
           *parts_.store.snapshot(), setsTime ? std::vector{plan.joint->action} : plan.actions))) {
@@ -297,7 +327,8 @@ kj::Promise<Status> TrashService::handOver(Walk& walk, TrashHandOver out) {
   walk.part.request.cursor = cursor.empty() ? out.after : out.above + cursor;
   walk.surroundings.makesTarget = result->needsTarget;
   dropOldFacts(walk.surroundings);
-  addTrashPage(walk.result.page, walk.part.request, std::move(result->page));
+  addTrashPage(walk.surroundings.page, walk.part.request, std::move(result->page));
+  walk.isOver = reportBytesOf(walk.surroundings.page) >= kTrashReportBytes;
   co_return Done{};
 }
 
@@ -328,6 +359,10 @@ kj::Promise<void> TrashService::awaitQuiet(InodeId inode) {
 }
 
 // ---- for other MDTs ----
+
+kj::Promise<Result<TrashWalkResult>> TrashService::walkTrash(TrashWalkPart part) {
+  return runWalk(std::move(part), false);
+}
 
 kj::Promise<KeptFacts> TrashService::seeKept(InodeId inode) {
   co_await parts_.readers.load([inode](const View& view) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <kj/async.h>
+#include <kj/time.h>
 
 #include <memory>
 #include <string>
@@ -41,17 +42,23 @@ class TrashService final : public TrashPeer {
   }
 
  private:
-  // The state of one walkTrash().
+  // The state of one runWalk().
   struct Walk {
     TrashWalkPart part;
     LeaseService::Claim& claim;
+    bool isForClient = false;  // and not for another MDT
+    std::string firstCursor = part.request.cursor;
     TrashSurroundings surroundings = {};
-    TrashWalkResult result = {};
-    bool isOver = false;
+    bool hasSecretCursor = false, needsTarget = false, isOver = false;
+
+    bool mayEndEarly() const { return part.request.cursor != firstCursor && !hasSecretCursor; }
   };
 
   kj::Promise<Result<TrashPage>> step(TrashWalkPart part);
   kj::Promise<Result<InodeId>> findDestination(const TrashWalkPart& part);
+  kj::Promise<Result<TrashWalkResult>> runWalk(TrashWalkPart part, bool isForClient);
+  kj::Promise<Status> runRounds(Walk& walk);
+  kj::Promise<void> awaitTurn();
   kj::Promise<Status> runRound(Walk& walk);
   kj::Promise<Status> commit(Walk& walk, TrashPlan& plan);
   kj::Promise<Status> commitJointly(Walk& walk, JointRestore joint);
@@ -64,6 +71,7 @@ class TrashService final : public TrashPeer {
   Parts more_;
   const TrashPeers trashPeers_;
   size_t steps_ = 0;
+  kj::TimePoint lastPlanned_ = kj::origin<kj::TimePoint>();
 };
 
 }  // namespace trainfs::mds

@@ -33,8 +33,10 @@ bool TrashUser::mayTake(const RemovedName& name, const RestoreSource& source) co
          (!user_.isRestricted && user_.owns(file));
 }
 
-bool TrashUser::mayDestroy(const RemovedName& name) const {
-  return user_.isRoot() ? !user_.isRestricted : user_.identity.uid == name.owner;
+// A restricted key may be able to claim any user, and the file may have lived on beyond its reach.
+bool TrashUser::mayDestroy(const RemovedName& name, const RestoreSource& source) const {
+  return user_.owns(source.record.attributes) &&
+         (!user_.isRestricted || source.lastRemoval == name.removal);
 }
 
 // Root with a restricted key is not the administrator.

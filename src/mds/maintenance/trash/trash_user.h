@@ -22,7 +22,7 @@ class TrashUser {
   // Whether the name may bring back the file as it is now.
   bool mayTake(const RemovedName& name, const RestoreSource& source) const;
   // Whether it may purge the file although other removed names refer to it.
-  bool mayDestroy(const RemovedName& name) const;
+  bool mayDestroy(const RemovedName& name, const RestoreSource& source) const;
 
  private:
   bool is(const TrashActor& actor) const;

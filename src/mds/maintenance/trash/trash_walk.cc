@@ -36,6 +36,15 @@ std::vector<std::string> namesInTrashPath(std::string_view path) {
   return names;
 }
 
+// Its own MDT keeps the names that were removed before it was striped.
+std::vector<uint16_t> trashMdtsOf(const InodeRecord& directory) {
+  const InodeId inode = directory.attributes.inode;
+  auto mdts = striping::mdtsOf(directory.stripes, inode);
+  if (std::ranges::count(mdts, inode.birthMdt()) == 0) mdts.push_back(inode.birthMdt());
+  std::ranges::sort(mdts);
+  return mdts;
+}
+
 TrashWalk::TrashWalk(const Context& context)
     : view_(context.view),
       part_(context.part),
@@ -50,6 +59,8 @@ Result<TrashPlan> TrashWalk::run() {
   if (!positions) return Errno(EINVAL);
   positions_ = *std::move(positions);
   if (positions_.empty()) positions_.emplace_back();
+  plan_.page = surroundings_.page;
+  plan_.page.cursor.clear();
   Level top{.frame = part_.frame};
   if (!(top.frame.isStripe ? walkEntries(top) : walkDirectory(top)))
     plan_.page.cursor = encodeTrashCursor(positions_);
@@ -63,35 +74,27 @@ bool TrashWalk::walkDirectory(Level& level) {
   if (at(level).phase == TrashPosition::kEntering && (isFull() || awaits(frame.directory)))
     return false;
   const auto source = findRestoreSource(view_, frame.directory);
-  if (!source || !source->record.isDirectory()) {
-    enter(level, nullptr, true);
-    return true;
-  }
+  if (!source || !source->record.isDirectory()) return true;
   const auto& attributes = source->record.attributes;
   const auto acl = accessAclIn(source->acls);
   frame.isLive = source->isLinked;
   const bool isOwn = !frame.isLive && user_.controls(attributes);
   frame.mayList = isOwn || user_.may(attributes, acl, kMayRead);
   const bool maySearch = isOwn || user_.may(attributes, acl, kMayExecute);
-  if (!maySearch || isSealed(attributes)) {
-    enter(level, nullptr, false);
-    return true;
-  }
-  enter(level, &*source, false);
+  if (!maySearch || isSealed(attributes)) return true;
+  enter(level, *source);
   if (at(level).phase == TrashPosition::kEntering) {
     ++cost_;
     ++plan_.page.visited;
-    moveTo(level, {.phase = TrashPosition::kNotes});
+    moveTo(level, {.phase = TrashPosition::kStarting});
   }
   return walkStripes(level, *source) && !isFull() && leave(level, *source) != Next::kStop;
 }
 
 bool TrashWalk::walkStripes(Level& level, const RestoreSource& source) {
-  auto mdts = striping::mdtsOf(source.record.stripes, level.frame.directory);
-  std::ranges::sort(mdts);
-  for (const uint16_t mdt : mdts) {
+  for (const uint16_t mdt : trashMdtsOf(source.record)) {
     if (mdt < at(level).mdt) continue;
-    if (mdt > at(level).mdt) moveTo(level, {.mdt = mdt, .phase = TrashPosition::kNotes});
+    if (mdt > at(level).mdt) moveTo(level, {.mdt = mdt, .phase = TrashPosition::kStarting});
     if (at(level).phase == TrashPosition::kDone) continue;
     if (mdt != mdt_) return handOver(mdt, level, true);
     if (!walkEntries(level)) return false;
@@ -104,13 +107,13 @@ bool TrashWalk::walkEntries(Level& level) {
   const auto nextPhase = [&](TrashPosition::Phase phase) {
     moveTo(level, {.mdt = mdt_, .phase = phase});
   };
-  if (at(level).phase <= TrashPosition::kNotes) {
+  if (at(level).phase <= TrashPosition::kStarting) {
     if (isFull() || awaits(level.frame.directory)) return false;
-    if (!isOnPath(level)) beginEntries(level);
     nextPhase(TrashPosition::kRemoved);
   }
   if (at(level).phase == TrashPosition::kRemoved) {
     if (!walkRemoved(level)) return false;
+    if (!isOnPath(level) && level.frame.mayList) endEntries(level);
     nextPhase(TrashPosition::kLive);
   }
   if (at(level).phase == TrashPosition::kLive && !walkLive(level)) return false;
@@ -173,26 +176,35 @@ bool TrashWalk::advanceToRemoved(const Level& level) {
   });
   if (!next) return false;
   moveTo(level, {mdt_, TrashPosition::kRemoved, TrashPosition::kInside, next->name, next->timeNs});
-  ++plan_.page.visited;
   return true;
 }
 
 bool TrashWalk::walkRemoved(Level& level) {
   const auto& frame = level.frame;
-  for (;;) {
+  for (bool isSecret = false;;) {
     if (at(level).state == TrashPosition::kAfter) {
-      if (isFull()) return false;
+      if (isFull()) {
+        plan_.hasSecretCursor = isSecret;
+        return false;
+      }
       if (!advanceToRemoved(level)) return true;
     }
     Removed removed{.id = {frame.directory, at(level).name, at(level).number}};
     auto name = findRemovedName(view_, removed.id);
+    isSecret = !frame.mayList;
     if (name && name->isEntry() && (!isOnPath(level) || removed.id.name == names_[frame.depth])) {
       removed.name = *std::move(name);
       removed.path = joinTrashPath(frame.path, removed.id.name);
-      removed.isSelected = frame.depth + 1U >= names_.size() && user_.maySee(removed.name) &&
-                           request_.filter.matches(removed.name.removal, removed.id.timeNs);
+      const bool maySee = user_.maySee(removed.name);
+      const bool matches = request_.filter.matches(removed.name.removal, removed.id.timeNs);
+      removed.isSelected = frame.depth + 1U >= names_.size() && maySee && matches;
       if (!visitRemoved(level, removed)) return false;
+      if (matches && !maySee && frame.mayList && !isOnPath(level)) passForbidden(level);
+      if (maySee) isSecret = false;
+      // With a forged cursor, a count would spell out the names.
+      if (!isSecret) ++plan_.page.visited;
     }
+    if (isOnPath(level)) isSecret = false;  // the request has the name
     // The data of a small file may be in its record.
     const uint64_t sizeBytes = removed.name.sizeBytes;
     cost_ += 1 + (sizeBytes <= kMdtBytesMax ? sizeBytes / (4 * kKiB) : 0);

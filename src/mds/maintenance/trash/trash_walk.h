@@ -49,11 +49,14 @@ class TrashWalk {
   virtual Next leaveRemoved(const Removed& directory) = 0;
   // On the MDT of the name, in each round that passes it. kSkip: it is neither entered nor left.
   virtual Next approach(Level& /*child*/) { return Next::kGoOn; }
-  // On the MDT of the directory. enter() runs in each round; without `source` the walk turns back.
-  virtual void enter(Level& /*level*/, const RestoreSource* /*source*/, bool /*isMissing*/) {}
+  // On the MDT of a directory that the user may search. enter() runs in each round.
+  virtual void enter(Level& /*level*/, const RestoreSource& /*source*/) {}
   virtual Next leave(Level& /*level*/, const RestoreSource& /*source*/) { return Next::kGoOn; }
-  // Once on each MDT of a directory, before its entries there.
-  virtual void beginEntries(const Level& /*level*/) {}
+  // These two are for directories at or below the request's path that the user may list. The first
+  // is for each name that the filter selects and the user may not see. The second runs once on each
+  // MDT of the directory, after its removed names.
+  virtual void passForbidden(const Level& /*level*/) {}
+  virtual void endEntries(const Level& /*level*/) {}
   // Before another MDT goes on at this level.
   virtual Next prepareHandOver(Level& /*level*/) { return Next::kGoOn; }
   virtual bool takesOnlyLatest() const { return false; }
@@ -106,5 +109,7 @@ Result<TrashPlan> planTrashRestoring(const TrashWalk::Context& context);
 Result<TrashPlan> planTrashEmptying(const TrashWalk::Context& context);
 
 std::vector<std::string> namesInTrashPath(std::string_view path);
+// The MDTs that may have removed names of the directory, in ascending order.
+std::vector<uint16_t> trashMdtsOf(const InodeRecord& directory);
 
 }  // namespace trainfs::mds
