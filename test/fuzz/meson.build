@@ -30,6 +30,7 @@ fuzz_targets = {
   'mds_log': mds_core_dep,
   'mds_record': mds_core_dep,
   'tree_step': [mds_core_dep, declare_dependency(sources: files('../lib/cpp/mem_store.cc'))],
+  'trash_step': [mds_core_dep, declare_dependency(sources: files('../lib/cpp/mem_store.cc'))],
   'mds_wire': [mds_server_dep, client_core_dep],
   'object_record': oss_core,
   'peer_frame': oss_core,

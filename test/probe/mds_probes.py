@@ -3,6 +3,7 @@
 import errno
 from dataclasses import dataclass, field
 
+import trash_messages
 from probe_client import ACCESS_DENIED, FSNAME, HELLO, Client, Verdict, describe, error_of
 from probe_files import OTHER_USER, USER
 
@@ -30,6 +31,7 @@ SERVICE_PARAMS = {
     "OstAdmin.setMaintenance": {"index": 0, "on": True},
     "MdtPeer.seeNames": {"directory": 1, "end": (1 << 63) - 1},
     "Session.readdir": {"inode": 1, "entriesMax": 100},
+    **trash_messages.PEER_PARAMS,
 }
 
 
@@ -166,6 +168,15 @@ def probe_configuration(client: Client, role: str, interfaces: dict, verdict: Ve
         allowed = role == ADMIN or call["method"] == "ConfigKeeper.follow"
         as_expected = is_denial(error_of(outcome)) != allowed and ("results" in outcome or not allowed)
         verdict.require(as_expected, f"{client.name}: {call['method']}: {describe(error_of(outcome))}")
+
+
+def probe_trash_peer(client: Client, interfaces: dict, verdict: Verdict) -> None:
+    """With a server key the same calls succeed, so it is not for their parameters that they fail with other keys."""
+    calls = [call for call in pipelined_calls(interfaces, "peer") if call["method"] in trash_messages.PEER_PARAMS]
+    verdict.require(len(calls) == len(trash_messages.PEER_PARAMS), f"MdtPeer lacks a method of the trash: {calls}")
+    reply = client.call(client.greet(0), "Mds.peer", {"fsname": FSNAME}, calls)
+    for call, outcome in zip(calls, reply["pipelined"], strict=True):
+        verdict.require(error_of(outcome) == 0, f"{client.name}: {call['method']}: {describe(error_of(outcome))}")
 
 
 def probe_stranger(

@@ -9,6 +9,7 @@ import stat
 from collections.abc import Callable
 from dataclasses import dataclass
 
+import trash_messages
 from probe_client import Session, error_of
 from probe_files import CONTENT_BYTES, OTHER_USER, ROOT_MARKER, May, Place, acl_without
 
@@ -185,8 +186,17 @@ def read_probes() -> list[Probe]:
     def totals(t: Target) -> dict:
         return t.session.call("directoryTotals", inode=t.place.directory, identity=t.session.client.identity)
 
+    def trash(verb: int) -> Callable[[Target], dict]:
+        step = {"verb": verb, "request": trash_messages.REQUEST}
+        return lambda t: t.session.call(
+            "trashStep", anchor=t.place.directory, identity=t.session.client.identity, **step
+        )
+
     return [
         Probe("treeStep", May.SEE, compare_tree),
+        Probe("trashStep", May.SEE, trash(trash_messages.LIST), "list"),
+        Probe("trashStep", May.SEE | May.CHANGE, trash(trash_messages.RESTORE), "restore"),
+        Probe("trashStep", May.SEE | May.CHANGE, trash(trash_messages.EMPTY), "empty"),
         Probe("directoryTotals", May.SEE, totals, tolerated=(errno.EPERM,)),
         Probe("pinSnapshot", May.SEE, of_directory("pinSnapshot"), tolerated=(errno.ESTALE,)),  # It has no seal.
         Probe("snapshotMounts", May.SEE, of_directory("snapshotMounts")),

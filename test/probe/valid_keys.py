@@ -138,6 +138,7 @@ def probe_server_key(run: Run) -> None:
     client = run.client(SERVER)
     mds_probes.probe_role(client, SERVER, run.interfaces, run.rules, run.verdict)
     mds_probes.probe_configuration(client, SERVER, run.interfaces, run.verdict)
+    mds_probes.probe_trash_peer(client, run.interfaces, run.verdict)
     probe_resumption(client, run.victim, run.verdict)
     probe_foreign_session(client, run.victim, run.outside_object, run.verdict)
     run.require_no_markers(client, "as a server")
