@@ -16,7 +16,7 @@ REQUEST = _REQUEST.hex()
 def listing_of_root() -> str:
     request = struct.pack("<BBI", 1, LIST, len(_REQUEST)) + _REQUEST
     destination, key_and_flags = bytes(8), bytes(10)
-    frame = struct.pack("<IQ19x", 0, ROOT_INODE)
+    frame = struct.pack("<IQ23x", 0, ROOT_INODE)
     return (request + destination + _ROOT_IDENTITY + key_and_flags + frame).hex()
 
 

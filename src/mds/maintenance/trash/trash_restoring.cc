@@ -75,6 +75,7 @@ class TrashRestoring final : public TrashWalk {
   void enter(Level& level, const RestoreSource& source) override {
     auto& frame = level.frame;
     frame.isOwnTarget |= frame.target != kNoInode && source.restoredAs == frame.target;
+    frame.owner = source.record.attributes.uid;
   }
 
   // The entries of other users do not make the restore of a shared directory a partial one.
@@ -303,6 +304,11 @@ class TrashRestoring final : public TrashWalk {
                        user_.controls(directory.attributes);
     if (!isOwn && !user_.may(directory.attributes, place->acl, kMayWrite | kMayExecute))
       return Errno(EACCES);
+    // Another user may have taken the name of a removed directory, to get at its entries.
+    const uint32_t owner = directory.attributes.uid;
+    if (!level.frame.isLive && !level.frame.isOwnTarget && id.first == level.frame.target &&
+        owner != level.frame.owner && owner != part_.identity.uid && owner != 0)
+      return Errno(EPERM);
     if (auto allowed = mayAddTo(directory); !allowed) return allowed.error();
     if (auto allowed = mayRenameEntry(directory, id.second); !allowed) return allowed.error();
     return FreePlace{std::move(id), std::move(place->name)};

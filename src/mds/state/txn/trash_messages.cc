@@ -20,7 +20,7 @@ void walkPartFields(auto& codec, auto& part, auto& request) {
   codec.text(frame.path, kTrashPathBytesMax);
   codec(frame.directory, frame.depth, frame.liveDepth, frame.isSelected, frame.target);
   codec(frame.targetError);
-  codec(frame.isStripe, frame.isLive, frame.mayList, frame.isOwnTarget);
+  codec(frame.isStripe, frame.isLive, frame.mayList, frame.isOwnTarget, frame.owner);
 }
 
 void restoreSourceFields(auto& codec, auto& source) {

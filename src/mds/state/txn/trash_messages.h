@@ -25,6 +25,7 @@ struct TrashFrame {
   bool isStripe = false;
   bool isLive = false, mayList = false;
   bool isOwnTarget = false;  // a restore has made the target of this directory
+  uint32_t owner = 0;
 };
 
 // The part of a step that begins at a frame. The request's cursor begins there too.
