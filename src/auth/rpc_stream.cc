@@ -219,14 +219,14 @@ kj::Promise<Handshake::Step> completeHandshake(kj::AsyncIoContext& io, Handshake
 }
 
 kj::Promise<void> endLinkWhenInvalid(kj::Timer& timer, std::shared_ptr<Keyring> keyring, Link link,
-                                     int socket) {
+                                     int socket, OutdatedLink outdated) {
   for (;;) {
     co_await timer.afterDelay(kLinkCheckInterval);
     if (const auto reason = keyring->refusal(link); !reason.empty()) {
       spdlog::info("closing a connection to an MDS: {}", reason);
       break;
     }
-    if (keyring->isOutdated(link)) {
+    if (outdated == OutdatedLink::kEnds && keyring->isOutdated(link)) {
       co_await timer.afterDelay(randomDelay(0 * kj::SECONDS, kOutdatedLinkDelayMax));
       break;
     }
@@ -234,12 +234,12 @@ kj::Promise<void> endLinkWhenInvalid(kj::Timer& timer, std::shared_ptr<Keyring> 
   shutdown(socket, SHUT_RDWR);
 }
 
-Stream watchLink(kj::AsyncIoContext& io, std::shared_ptr<Keyring> keyring, Link link,
-                 Stream stream) {
+Stream watchLink(kj::AsyncIoContext& io, std::shared_ptr<Keyring> keyring, Link link, Stream stream,
+                 OutdatedLink outdated) {
   const int socket = stream->getFd().orDefault(-1);
   if (socket < 0) return stream;
-  auto watcher =
-      endLinkWhenInvalid(io.provider->getTimer(), std::move(keyring), std::move(link), socket);
+  auto watcher = endLinkWhenInvalid(io.provider->getTimer(), std::move(keyring), std::move(link),
+                                    socket, outdated);
   return stream.attach(watcher.eagerlyEvaluate(nullptr));
 }
 
@@ -256,8 +256,8 @@ Stream wrapTls(Stream socket, std::unique_ptr<TlsSession> tls) {
   return kj::heap<TlsStream>(kj::mv(socket), std::move(tls));
 }
 
-kj::Promise<Stream> connectRpc(kj::AsyncIoContext& io, std::shared_ptr<Keyring> keyring,
-                               Dial dial) {
+kj::Promise<Stream> connectRpc(kj::AsyncIoContext& io, std::shared_ptr<Keyring> keyring, Dial dial,
+                               OutdatedLink outdated) {
   if (!keyring) co_return co_await dial(false);
   Link plain{.own = keyring->credential()};
   if (plain.own) {
@@ -271,19 +271,20 @@ kj::Promise<Stream> connectRpc(kj::AsyncIoContext& io, std::shared_ptr<Keyring> 
     if (step == Handshake::Step::kDone) {
       auto secured = handshake.take();
       co_return watchLink(io, keyring, std::move(secured.link),
-                          wrapTls(kj::mv(stream), std::move(secured.tls)));
+                          wrapTls(kj::mv(stream), std::move(secured.tls)), outdated);
     }
     if (step != Handshake::Step::kNoTls || !keyring->allowsPlain())
       kj::throwFatalException(handshakeFailure(step, handshake.error()));
   }
   // A program without a key tries even if keys were required: the server knows whether they are.
   auto stream = co_await dial(false);
-  co_return watchLink(io, std::move(keyring), std::move(plain), kj::mv(stream));
+  co_return watchLink(io, std::move(keyring), std::move(plain), kj::mv(stream), outdated);
 }
 
 kj::Promise<Stream> connectRpc(kj::AsyncIoContext& io, std::shared_ptr<Keyring> keyring,
-                               std::vector<SocketAddress> to, PlainPort port) {
-  return connectRpc(io, std::move(keyring), [&io, to = std::move(to), port](bool withKey) {
+                               std::vector<SocketAddress> to, PlainPort port,
+                               OutdatedLink outdated) {
+  auto dial = [&io, to = std::move(to), port](bool withKey) {
     if (!withKey && (port == PlainPort::kReserved ||
                      (port == PlainPort::kReservedIfPermitted && mayBindReservedPort())))
       return connectFromReservedPort(io, to);
@@ -292,7 +293,8 @@ kj::Promise<Stream> connectRpc(kj::AsyncIoContext& io, std::shared_ptr<Keyring> 
       auto stream = target->connect();
       return stream.attach(kj::mv(target));
     });
-  });
+  };
+  return connectRpc(io, std::move(keyring), std::move(dial), outdated);
 }
 
 bool isAuthenticated(kj::AsyncIoStream& stream) {

@@ -126,13 +126,13 @@ void MdsConnection::open(std::vector<SocketAddress> addresses, bool reservedPort
   client_ = nullptr;
   const auto port = reservedPort ? auth::PlainPort::kReserved : auth::PlainPort::kAny;
   try {
-    stream_ = bounded(auth::connectRpc(io_, keyring_, addresses, port));
+    stream_ = bounded(auth::connectRpc(io_, keyring_, addresses, port, auth::OutdatedLink::kStays));
   } catch (const kj::Exception& exception) {
     // A server that stops during the handshake looks like one without a key, but only once.
     if (exception.getType() != kj::Exception::Type::DISCONNECTED ||
         auth::accessDenial(exception).empty())
       throw;
-    stream_ = bounded(auth::connectRpc(io_, keyring_, std::move(addresses), port));
+    stream_ = bounded(auth::connectRpc(io_, keyring_, std::move(addresses), port, auth::OutdatedLink::kStays));
   }
   client_ = kj::heap<capnp::TwoPartyClient>(*stream_);
   greet();
