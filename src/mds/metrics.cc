@@ -91,6 +91,24 @@ void fillBucketMetrics(MetricsPage& page, const std::string& mdt, const BucketSt
           buckets.failures);
 }
 
+void fillTrashMetrics(MetricsPage& page, const std::string& mdt, const TrashStatistics& trash) {
+  auto gauge = [&](const char* name, const char* help, const Gauge& value) {
+    page.gauge(name, help, {{"mdt", mdt}}, static_cast<double>(value.value()));
+  };
+  gauge("trainfs_mds_trash_entries", "Number of removed names in the trash.", trash.entries);
+  gauge("trainfs_mds_trash_bytes", "Space that the trash takes on OSTs, in all copies.",
+        trash.dataBytes);
+  gauge("trainfs_mds_trash_metadata_bytes", "Space that the trash takes on the MDT.",
+        trash.metadataBytes);
+  gauge("trainfs_mds_trash_oldest_age_seconds", "Age of the oldest entry in the trash.",
+        trash.oldestSeconds);
+  page.counter("trainfs_mds_trash_expired_total", "Number of entries of the trash that expired.",
+               {{"mdt", mdt}}, trash.expired.value());
+  page.counter("trainfs_mds_trash_purged_early_total",
+               "Number of entries of the trash that were purged for space, or to remove an OST.",
+               {{"mdt", mdt}}, trash.purgedEarly.value());
+}
+
 }  // namespace
 
 void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& statistics,
@@ -166,6 +184,7 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
   fillChainMetrics(page, mdt, statistics);
   fillReaderMetrics(page, mdt, statistics.readers);
   fillBucketMetrics(page, mdt, statistics.buckets);
+  fillTrashMetrics(page, mdt, statistics.trash);
   gauge("trainfs_mdt_capacity_bytes", "Size of the MDT's file system.",
         static_cast<double>(space.totalBytes));
   gauge("trainfs_mdt_available_bytes", "Free space available to the MDT.",

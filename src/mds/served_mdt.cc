@@ -115,9 +115,6 @@ ServerOptions serverOptions(const MdtConfig& mdt) {
   return options;
 }
 
-// An inode takes about this much of the store.
-constexpr uint64_t kBytesPerInode = 1024;
-
 // How long the end of a server may wait for another one to lead: for an election.
 constexpr kj::Duration kHandOverMax = 1 * kj::SECONDS, kLookForLeader = 10 * kj::MILLISECONDS;
 

@@ -8,7 +8,7 @@
 namespace trainfs {
 
 struct OstUse {
-  uint64_t files = 0, bytes = 0, pending = 0;
+  uint64_t files = 0, bytes = 0, pending = 0, kept = 0;
 };
 
 // Its size is limited by the numbers of OSTs, pools and chains.

@@ -19,10 +19,11 @@ interface DrainService {
   cancel @2 (osts :List(UInt32)) -> (error :UInt16, message :Text);
   # MDT0 only. The OSTs get new objects again.
 
-  scan @3 (osts :List(UInt32), configVersion :UInt64, cursor :Data)
+  scan @3 (osts :List(UInt32), configVersion :UInt64, cursor :Data, sparesTrash :Bool)
       -> (error :UInt16, message :Text, next :Data, uses :List(DrainUse), loads :List(DrainLoad));
   # Any MDT. One step of a search for the records that name these OSTs. It reads at most 1,024 records. `cursor` is empty at
   # first, and then the last `next`; an empty `next` ends the scan. EAGAIN: this MDT's configuration is older than `configVersion`.
+  # Unless `sparesTrash`, the MDT starts to purge the files in the trash that it finds on a draining OST, and they count as pending.
 
   remove @4 (osts :List(UInt32), configVersion :UInt64, scannedMdts :List(UInt16)) -> (error :UInt16, message :Text);
   # MDT0 only. Removes draining OSTs for good. The caller has read `configVersion` while they were draining, and has then
@@ -36,6 +37,7 @@ struct DrainUse {
   files @1 :UInt64;
   bytes @2 :UInt64;          # of these files on the OST
   pending @3 :UInt64;        # move targets, layouts reserved for asynchronous creates, and garbage records
+  kept @4 :UInt64;           # files in the trash that are not being purged
 }
 
 struct DrainLoad {

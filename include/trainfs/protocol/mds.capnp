@@ -1047,6 +1047,17 @@ struct ClusterStatus {
   encryptData @8 :Bool;
   next @9 :StatusQuery;      # for the next page; null: this is the last
   sessionCount @10 :UInt32;  # 0 from an older server, which lists them all
+  trash @11 :TrashStatus;    # null while it is off and empty
+}
+
+struct TrashStatus {
+  # Of all MDTs, as last counted. Times are seconds since 1970 by the MDS's clock; 0: none.
+  entries @0 :UInt64;
+  dataBytes @1 :UInt64;      # on the OSTs, in all copies
+  metadataBytes @2 :UInt64;  # on the MDTs
+  oldestSeconds @3 :UInt64;
+  purgedEarlySeconds @4 :UInt64;  # the last purge before expiry by one of the present leaders
+  nowSeconds @5 :UInt64;
 }
 
 struct RefusedTarget {
@@ -1080,4 +1091,5 @@ struct TargetStatus {
   freeFiles @8 :UInt64;
   connections @9 :Oss.ConnectionStats;  # of the target's server
   lost @10 :Bool;                       # as Ost.lost
+  trashBytes @11 :UInt64;               # of OSTs; the figures above count it as free
 }

@@ -73,6 +73,10 @@ interface MdtPeer {
   seeKept @15 (inode :UInt64) -> (kept :Data);
   purgeTrash @16 (command :Data) -> (error :UInt16);
   bypassesTrash @17 (directory :UInt64, hash :UInt64) -> (bypasses :Bool);
+
+  # trash_space_peer.h describes these two.
+  trashTotals @18 () -> (totals :Data);
+  trashShares @19 (osts :List(UInt32)) -> (shares :Data);
 }
 
 struct LimitedQuota {

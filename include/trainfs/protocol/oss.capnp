@@ -146,12 +146,14 @@ interface OstLease {
   # Implemented by the MDS, held by an OSS for one OST. Lost with the connection: register again.
 
   renew @0 (stats :OstStats, policyVersion :UInt64, batch :List(OstRenewal))
-      -> (chainVersion :UInt32, mdts :List(Mdt), policy :Data, featureLevel :UInt32, chainVersions :List(UInt32));
+      -> (chainVersion :UInt32, mdts :List(Mdt), policy :Data, featureLevel :UInt32, chainVersions :List(UInt32),
+          hasTrash :Bool);
   # batch: if it is not empty, the call renews these leases of the same OSS instead of this one, which may have ended.
   # chainVersions: one for each entry of `batch`; 0: that lease has ended.
   # policy: as in Mds.hello.
   # featureLevel: of MDT0 only, the level in use. Programs that do not support level 11 send 0.
   # mdts: of MDT0 only, all that there are. The OST is to be registered with each.
+  # hasTrash: the trash of this MDT is on, or has entries. The OST then calls `freeSpace` before it refuses a write.
 
   checkSession @1 (session :UInt64, epoch :UInt32) -> (valid :Bool, key :SessionKey);
   # Is this a live session with that epoch? Asked once per data connection and registration: what was answered
@@ -160,6 +162,10 @@ interface OstLease {
   checkSessions @2 (sessions :List(SessionEpoch)) -> (valid :List(Bool), keys :List(SessionKey));
   # `checkSession` for up to `sessionsPerCallMax` sessions, answered in order. The answers hold for every OST that was
   # registered over this connection before the call. UNIMPLEMENTED: use `checkSession`.
+
+  freeSpace @6 (chains :List(UInt32)) -> (retry :List(UInt32)) $Cxx.allowCancellation;
+  # Writes to these chains, at most `chainsPerOstMax`, lack space. The MDT purges what it should, and replies when the objects are
+  # destroyed. retry: the chains for which it has freed space, or still can. From feature level 17 on.
 
   # ---- MDT0 only, at any feature level ----
 
@@ -269,6 +275,9 @@ interface OssControl {
 
   setGrantEra @9 (era :UInt64) -> ();
   # From the reply on, the OST starts no change under a grant of this MDT from an earlier era. From feature level 9 on.
+
+  space @10 () -> (stats :OstStats);
+  # Only the bytes and the inodes, as they are now. From feature level 17 on.
 }
 
 struct ObjectCut {

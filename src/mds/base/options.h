@@ -23,6 +23,9 @@ namespace trainfs::mds {
 
 class IdentityKeeper;
 
+// An inode takes about this much of the store.
+inline constexpr uint64_t kBytesPerInode = 1024;
+
 struct ServerOptions {
   // A client may rely on its caches this long after its last renewal, an OST on its session
   // answers.

@@ -40,6 +40,13 @@ void BucketStatistics::set(const BucketCounts& counts) {
   agents.set(counts.agents);
 }
 
+void TrashStatistics::set(const TrashGauges<uint64_t>& gauges) {
+  entries.set(gauges.entries);
+  dataBytes.set(gauges.dataBytes);
+  metadataBytes.set(gauges.metadataBytes);
+  oldestSeconds.set(gauges.oldestSeconds);
+}
+
 void Statistics::setChains(const ChainCounts& counts) {
   chains.redundant.set(counts.redundant);
   chains.degraded.set(counts.degraded);

@@ -69,6 +69,16 @@ struct BucketStatistics : BucketNumbers<Gauge> {
   void set(const BucketCounts& counts);
 };
 
+// Of the trash of this MDT.
+template <typename Number>
+struct TrashGauges {
+  Number entries{}, dataBytes{}, metadataBytes{}, oldestSeconds{};
+};
+struct TrashStatistics : TrashGauges<Gauge> {
+  Counter expired, purgedEarly;  // entries
+  void set(const TrashGauges<uint64_t>& gauges);
+};
+
 struct Statistics {
   static constexpr size_t kChangesMax = 32;  // kinds of rpc::Operation
 
@@ -78,6 +88,7 @@ struct Statistics {
   StorageTimers storage;
   ReaderStatistics readers;
   BucketStatistics buckets;
+  TrashStatistics trash;
 
   // Once a second.
   Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;

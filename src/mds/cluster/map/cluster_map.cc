@@ -29,6 +29,15 @@ OstAddress addressInMap(const OstRecord& record, bool active, bool lost) {
           .lost = lost};
 }
 
+Space withTrashAsFree(Space space, const TrashAmount& trash) {
+  const auto usedOf = [](uint64_t all, uint64_t free) { return all - std::min(all, free); };
+  const uint64_t bytes = std::min(trash.bytes, usedOf(space.totalBytes, space.freeBytes));
+  space.freeBytes += bytes;
+  space.availableBytes += bytes;
+  space.freeFiles += std::min(trash.objects, usedOf(space.files, space.freeFiles));
+  return space;
+}
+
 ClusterMap storedMap(const View& view) {
   ClusterMap map;
   map.fsname = fsname(view);
@@ -98,6 +107,12 @@ void OstTable::releaseLease(uint32_t index, uint64_t registration) {
 }
 
 bool OstTable::renew(uint32_t index, uint64_t registration, Space space) {
+  if (!measured(index, registration, space)) return false;
+  osts_.at(index).leaseUntil = timer_.now() + term_;
+  return true;
+}
+
+bool OstTable::measured(uint32_t index, uint64_t registration, Space space) {
   auto found = osts_.find(index);
   if (found == osts_.end()) return false;
   Ost& ost = found->second;
@@ -109,8 +124,20 @@ bool OstTable::renew(uint32_t index, uint64_t registration, Space space) {
     spaceReports_ = 0;
     ++spaceVersion_;
   }
-  ost.leaseUntil = timer_.now() + term_;
   return true;
+}
+
+// The last report still counts purged files as used, so they stay free until the next one.
+void OstTable::setTrash(const std::map<uint32_t, TrashAmount>& amounts) {
+  for (auto& [index, ost] : osts_) {
+    const auto found = amounts.find(index);
+    ost.trash = found == amounts.end() ? TrashAmount{} : found->second;
+    const TrashAmount shown{std::max(ost.shownAsFree.bytes, ost.trash.bytes),
+                            std::max(ost.shownAsFree.objects, ost.trash.objects)};
+    if (std::exchange(ost.shownAsFree, shown) == shown) continue;
+    updateSpace(ost, ost.active);
+    ++spaceVersion_;
+  }
 }
 
 void OstTable::setDiskFault(uint32_t index, std::string_view fault) {
@@ -271,8 +298,16 @@ std::vector<striping::OstSpace> OstTable::space() const {
   return space;
 }
 
-// Keeps the totals current.
 void OstTable::setState(Ost& ost, bool active, const Space& space) {
+  ost.reported = space;
+  ost.shownAsFree = ost.trash;
+  updateSpace(ost, active);
+  if (active) ++ost.reports;
+}
+
+// Keeps the totals current.
+void OstTable::updateSpace(Ost& ost, bool active) {
+  const Space space = withTrashAsFree(ost.reported, ost.shownAsFree);
   for (auto field : {&Space::totalBytes, &Space::freeBytes, &Space::availableBytes, &Space::files,
                      &Space::freeFiles}) {
     if (ost.active) totalSpace_.*field -= ost.space.*field;
@@ -281,11 +316,10 @@ void OstTable::setState(Ost& ost, bool active, const Space& space) {
   active_ = active_ - ost.active + active;
   ost.active = active;
   ost.space = space;
-  if (active) ++ost.reports;
 }
 
 void OstTable::deactivate(Ost& ost, const char* why) {
-  setState(ost, false, ost.space);
+  setState(ost, false, ost.reported);
   ost.control = nullptr;
   spdlog::warn("{} is down: {}", ostName(map().fsname, ost.record.index), why);
   ostChanged(ost);

@@ -16,6 +16,7 @@
 
 #include "mds/base/condition.h"
 #include "mds/base/options.h"
+#include "mds/base/trash_amount.h"
 #include "mds/cluster/map/map_history.h"
 #include "mds/state/namespace/namespace.h"
 #include "oss.capnp.h"
@@ -28,7 +29,10 @@ namespace trainfs::mds {
 
 struct Ost {
   OstRecord record;
-  Space space;
+  Space reported;
+  Space space;                  // the same, but `shownAsFree` counts as free
+  TrashAmount trash;            // of all MDTs
+  TrashAmount shownAsFree;      // also what has left the trash since the last report
   uint64_t reports = 0;         // how often it has reported `space` to this leader
   ConnectionStats connections;  // of its OSS, as of the last renewal
   bool active = false;
@@ -66,6 +70,10 @@ class OstTable {
   void releaseLease(uint32_t index, uint64_t registration);
   // False: this registration is over, the OST must register again.
   bool renew(uint32_t index, uint64_t registration, Space space);
+  // The same for a report that renews no lease.
+  bool measured(uint32_t index, uint64_t registration, Space space);
+  // What the trash takes on each OST. It takes nothing on those that are missing.
+  void setTrash(const std::map<uint32_t, TrashAmount>& amounts);
   void setConnections(uint32_t index, ConnectionStats stats) {
     osts_.at(index).connections = stats;
   }
@@ -148,6 +156,7 @@ class OstTable {
   };
   void expireLease(Ost& ost, kj::Duration stalled);
   void setState(Ost& ost, bool active, const Space& space);
+  void updateSpace(Ost& ost, bool active);
   void ostChanged(const Ost& ost);
   void deactivate(Ost& ost, const char* why);
   void setLost(Ost& ost, bool lost);

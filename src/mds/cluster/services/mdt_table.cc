@@ -80,6 +80,11 @@ kj::Promise<std::vector<std::string>> MdtTable::findServers(uint16_t mdt) {
 
 TargetStatus MdtTable::own() const {
   auto space = options_.space();
+  const uint64_t kept =
+      std::min(trashBytes_, space.totalBytes - std::min(space.totalBytes, space.freeBytes));
+  space.freeBytes += kept;
+  space.availableBytes += kept;
+  space.freeFiles += kept / kBytesPerInode;
   space.files = space.freeFiles + countInodes(*store_.snapshot());
   return {mdt_, options_.targetUuid, options_.address, space, true, options_.connections()};
 }

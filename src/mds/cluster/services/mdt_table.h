@@ -42,6 +42,8 @@ class MdtTable {
   kj::Promise<std::vector<std::string>> findServers(uint16_t mdt);
   const std::map<uint16_t, Mdt>& others() const { return others_; }
   TargetStatus own() const;
+  // own() counts them as free.
+  void setTrashBytes(uint64_t bytes) { trashBytes_ = bytes; }
   // All that there are.
   std::vector<MdtAddress> addresses() const;
   // For one more directory below the root: they take turns, as long as they serve.
@@ -100,6 +102,7 @@ class MdtTable {
   std::string rootLayout_;  // as MDT0 has told
   uint16_t last_ = 0;       // that had its turn
   FeatureLevel levelOfMdt0_ = 0;
+  uint64_t trashBytes_ = 0;
   std::function<void()> onChange_ = [] {};
   Besides besides_ = [](rpc::Mds::Client) -> kj::Promise<void> { return kj::NEVER_DONE; };
   Condition askNow_, learned_;

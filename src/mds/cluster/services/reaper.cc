@@ -1,6 +1,7 @@
 #include "mds/cluster/services/reaper.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/inodes.h"
@@ -19,24 +20,38 @@ void Reaper::kick() {
   work_.notify();
 }
 
+kj::Promise<std::set<uint32_t>> Reaper::hurry() {
+  isHurried_ = true;
+  kick();
+  hurried_.notify();
+  for (const uint64_t lap = lapsBegun_ + 1; lapsEnded_ < lap;) co_await lapEnded_.wait();
+  co_return std::set<uint32_t>(lastFailed_);
+}
+
 kj::Promise<void> Reaper::run() {
   kj::Duration backoff = options_.retryDelay;
   for (;;) {
     kicked_ = false;
     const bool keepsSome = co_await releaseOverdue();
     Lap lap = co_await goOverAll();
+    lapsEnded_ = lapsBegun_;
+    lastFailed_ = lap.failed;
+    lapEnded_.notify();
+    if (!lap.left) destroyedPieces_.clear();
+    if (isHurried_) continue;
     if (!lap.left) {
       backoff = options_.retryDelay;
       if (!kicked_ && keepsSome)
         co_await work_.wait().exclusiveJoin(timer_.afterDelay(kReapBackoffMax));
       else if (!kicked_)
         co_await work_.wait();
-      co_await timer_.afterDelay(kReapGathering);
+      if (!isHurried_) co_await timer_.afterDelay(kReapGathering);
       continue;
     }
     // An OST is away: its coming back, or time, may help. New garbage waits with the old: a lap for
     // each new record would look at all that is left again.
-    co_await osts_.changed().exclusiveJoin(timer_.afterDelay(backoff));
+    co_await osts_.changed().exclusiveJoin(timer_.afterDelay(backoff)).exclusiveJoin(
+        hurried_.wait());
     backoff = lap.reaped ? options_.retryDelay : std::min(2 * backoff, kReapBackoffMax);
   }
 }
@@ -51,10 +66,11 @@ kj::Promise<bool> Reaper::releaseOverdue() {
 }
 
 kj::Promise<Reaper::Lap> Reaper::goOverAll() {
-  Lap lap;
+  Lap lap{.isHurried = std::exchange(isHurried_, false)};
+  ++lapsBegun_;
   for (std::optional<Garbage> last;;) {
     Round round = plan(last, lap);
-    if (round.files.empty()) {
+    if (round.files.empty() && round.pieces.empty()) {
       co_await kj::evalLast([] {});  // the lap may be long, and others use this loop
     } else {
       co_await reap(std::move(round), lap);
@@ -76,6 +92,7 @@ Reaper::Round Reaper::plan(std::optional<Garbage>& last, Lap& lap) {
     });
     if (!reachable) {
       lap.left = true;
+      if (lap.isHurried) planReachable(file, lap, round);
       continue;
     }
     if (!isUnused(file)) continue;
@@ -83,6 +100,23 @@ Reaper::Round Reaper::plan(std::optional<Garbage>& last, Lap& lap) {
     round.files.push_back(std::move(file));
   }
   return round;
+}
+
+// The record stays, so all objects are destroyed once more when the last chain is back.
+void Reaper::planReachable(const Garbage& file, const Lap& lap, Round& round) {
+  const auto pieceOn = [&](ChainId chain) {
+    return Piece(file.inode, file.layout.generation, chain.value);
+  };
+  auto objects = striping::objectsOf(file.inode, file.layout, false);
+  std::erase_if(objects, [&](auto& placed) {
+    return !takesChanges(osts_, placed.chain) || lap.failed.contains(placed.chain.value) ||
+           destroyedPieces_.contains(pieceOn(placed.chain));
+  });
+  if (objects.empty() || !isUnused(file)) return;
+  for (auto& placed : objects) {
+    round.byChain[placed.chain.value].push_back(placed.object);
+    round.pieces.push_back(pieceOn(placed.chain));
+  }
 }
 
 // The inode and the holders are a second witness: a garbage record on a page without a checksum may
@@ -109,6 +143,9 @@ kj::Promise<void> Reaper::reap(Round round, Lap& lap) {
   co_await kj::joinPromises(calls.finish());
 
   auto hasFailed = [&](ChainId chain) { return lap.failed.contains(chain.value); };
+  for (const Piece& piece : round.pieces)
+    if (!hasFailed({std::get<2>(piece)}) && destroyedPieces_.size() < kDestroyedPiecesMax)
+      destroyedPieces_.insert(piece);
   lap.left |= 0 != std::erase_if(round.files, [&](const Garbage& file) {
     return std::ranges::any_of(file.layout.components, [&](const Component& component) {
       return std::ranges::any_of(component.chains, hasFailed);

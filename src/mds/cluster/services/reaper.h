@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <vector>
 
 #include "mds/cluster/map/chain_heads.h"
@@ -28,6 +29,8 @@ inline constexpr kj::Duration kDestroyTimeout = 60 * kj::SECONDS;
 // A replicated chain can wait for other OSTs, and the next round waits for it.
 inline constexpr kj::Duration kChainDestroyTimeout = 15 * kj::SECONDS;
 inline constexpr kj::Duration kReapBackoffMax = 30 * kj::SECONDS;
+// Beyond this, each hurried lap destroys the same objects again.
+inline constexpr size_t kDestroyedPiecesMax = 1 << 20;
 
 class Reaper {
  public:
@@ -42,6 +45,9 @@ class Reaper {
 
   // A commit may have made garbage.
   void kick();
+  // For OSTs that are short of space. Resolves after a lap that has destroyed all it can reach,
+  // also of files that have other objects on an OST that is down. Returns the chains that failed.
+  kj::Promise<std::set<uint32_t>> hurry();
   // Durably removes the objects from that OST only, which keeps their files for a time.
   static kj::Promise<void> setAside(rpc::OssControl::Client control, kj::Timer& timer,
                                     const std::vector<ObjectId>& objects) {
@@ -54,18 +60,22 @@ class Reaper {
   // Over all records, so that files of an OST that is away hide none behind them.
   struct Lap {
     bool reaped = false, left = false;  // some were
+    bool isHurried = false;
     std::set<uint32_t> failed;          // chains that are not called again in this lap
   };
   kj::Promise<Lap> goOverAll();
   // Makes replaced objects garbage if checkpoints have stopped. True: some are still kept.
   kj::Promise<bool> releaseOverdue();
 
+  using Piece = std::tuple<InodeId, uint32_t, uint32_t>;  // a file's generation on one chain
   struct Round {
     std::vector<Garbage> files;                         // whose chains all take changes
     std::map<uint32_t, std::vector<ObjectId>> byChain;  // their objects
+    std::vector<Piece> pieces;                          // of other files; also in byChain
   };
   Round plan(std::optional<Garbage>& last, Lap& lap);
   bool isUnused(const Garbage& file);
+  void planReachable(const Garbage& file, const Lap& lap, Round& round);
   // Without `head` it sets the objects aside.
   static kj::Promise<void> destroy(rpc::OssControl::Client control, kj::Timer& timer,
                                    const std::vector<ObjectId>& objects,
@@ -81,7 +91,11 @@ class Reaper {
   const ServerOptions& options_;
   bool kicked_ = false;  // since the lap began
   bool hasReportedUse_ = false;
-  Condition work_;
+  bool isHurried_ = false;  // since the lap began
+  uint64_t lapsBegun_ = 0, lapsEnded_ = 0;
+  std::set<uint32_t> lastFailed_;
+  std::set<Piece> destroyedPieces_;  // of files that wait for another OST
+  Condition work_, hurried_, lapEnded_;
 };
 
 }  // namespace trainfs::mds

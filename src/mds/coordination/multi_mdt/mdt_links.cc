@@ -13,10 +13,14 @@ namespace trainfs::mds {
 namespace {
 
 constexpr kj::Duration kQuotasAnswerMax = 5 * kj::SECONDS;  // no client is waited for
+constexpr kj::Duration kTrashTotalsAnswerMax = 5 * kj::SECONDS;
 
 }  // namespace
 
-class MdtLinks::Link final : public PeerMdt, public TotalsPeer, public TrashPeer {
+class MdtLinks::Link final : public PeerMdt,
+                             public TotalsPeer,
+                             public TrashPeer,
+                             public TrashSpacePeer {
  public:
   Link(MdtLinks& links, uint16_t mdt) : links_(links), mdt_(mdt) {}
 
@@ -209,6 +213,21 @@ class MdtLinks::Link final : public PeerMdt, public TotalsPeer, public TrashPeer
     co_return answer.getBypasses();
   }
 
+  kj::Promise<TrashTotals> trashTotals() override {
+    auto peer = co_await connected();
+    auto request = peer->client.trashTotalsRequest();
+    auto answer = co_await ask(peer, request.send(), kTrashTotalsAnswerMax);
+    co_return decodeTrashTotals(text(answer.getTotals()));
+  }
+
+  kj::Promise<TrashShares> trashShares(std::vector<uint32_t> osts) override {
+    auto peer = co_await connected();
+    auto request = peer->client.trashSharesRequest();
+    request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
+    auto answer = co_await ask(peer, request.send());
+    co_return decodeTrashShares(text(answer.getShares()));
+  }
+
  private:
   struct Peer {
     kj::Own<ReplicaConnection> connection;
@@ -277,6 +296,10 @@ TotalsPeer& MdtLinks::totalsOf(uint16_t mdt) {
 }
 
 TrashPeer& MdtLinks::trashOf(uint16_t mdt) {
+  return linkTo(mdt);
+}
+
+TrashSpacePeer& MdtLinks::trashSpaceOf(uint16_t mdt) {
   return linkTo(mdt);
 }
 

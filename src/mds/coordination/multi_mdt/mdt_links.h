@@ -12,6 +12,7 @@
 #include "mds/coordination/multi_mdt/peer_mdt_interface.h"
 #include "mds/coordination/multi_mdt/totals_peer.h"
 #include "mds/coordination/multi_mdt/trash_peer.h"
+#include "mds/coordination/multi_mdt/trash_space_peer.h"
 
 namespace trainfs::mds {
 
@@ -24,6 +25,7 @@ class MdtLinks {
   PeerMdt& to(uint16_t mdt);
   TotalsPeer& totalsOf(uint16_t mdt);
   TrashPeer& trashOf(uint16_t mdt);
+  TrashSpacePeer& trashSpaceOf(uint16_t mdt);
   // While the event loop runs: who still has this may let go of it later. Nobody asks any more.
   void disconnect();
 

@@ -96,7 +96,7 @@ kj::Promise<Refusal> DrainService::cancel(Osts osts) {
 }
 
 kj::Promise<DrainService::Scanned> DrainService::scan(Osts osts, uint64_t configVersion,
-                                                      std::string cursor) {
+                                                      std::string cursor, bool sparesTrash) {
   if (!isScanCursor(cursor)) co_return Scanned{{EINVAL, "malformed scan cursor"}};
   if (parts_.osts.config().version < configVersion)
     co_return Scanned{{EAGAIN, "it has not got the latest configuration from MDT0000 yet"}};
@@ -110,6 +110,11 @@ kj::Promise<DrainService::Scanned> DrainService::scan(Osts osts, uint64_t config
   auto step = scanForOsts(*parts_.store.snapshot(), parts_.osts, osts, cursor);
   // An idle client would otherwise keep its reserved layouts.
   for (const InodeId directory : step.heldDirectories) parts_.leases.holds().recall(directory);
+  for (auto& [ost, use] : step.found.osts) {
+    if (sparesTrash || use.kept == 0 || !parts_.osts.config().isDraining(ost)) continue;
+    use.pending += std::exchange(use.kept, 0);
+    vacateTrash_(ost);
+  }
   co_return Scanned{.found = std::move(step.found), .next = std::move(step.next)};
 }
 

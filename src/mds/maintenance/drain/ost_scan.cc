@@ -1,15 +1,18 @@
 #include "mds/maintenance/drain/ost_scan.h"
 
 #include <algorithm>
+#include <optional>
 #include <string_view>
 
 #include "mds/cluster/placement/placers.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
+#include "mds/state/model/trash_keys.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/paged_scan.h"
 #include "mds/state/namespace/shares.h"
+#include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 
@@ -22,6 +25,29 @@ constexpr std::string_view kScanOrder = "NMIYG";
 
 // The most stripes in one step, which matters for very wide layouts.
 constexpr size_t kScanStripesPerStep = 65'536;
+constexpr size_t kScanKeptPerStep = 1024;
+
+// Visits the kept inodes that have the numbers of a range of inode keys, as many as fit into a
+// page. Returns the inode key at which they go on. An empty key is the end.
+std::string readKept(const View& view, std::string_view from, std::string_view end,
+                     const ScanPage::Visit& visit) {
+  const auto asInodeKey = [](std::string_view key) {
+    return std::string(kInodesPrefix).append(key.substr(kKeptInodesPrefix.size()));
+  };
+  const auto first = std::string(kKeptInodesPrefix).append(from.substr(kInodesPrefix.size()));
+  std::string next(end);
+  size_t records = 0;
+  view.scan(first, kKeptInodesPrefix, [&](std::string_view key, std::string_view value) {
+    if (!end.empty() && asInodeKey(key) >= end) return false;
+    if (++records > kScanKeptPerStep) {
+      next = asInodeKey(key);
+      return false;
+    }
+    visit(key, value);
+    return true;
+  });
+  return next;
+}
 
 class OstScan {
  public:
@@ -31,14 +57,34 @@ class OstScan {
     for (size_t kind = from.empty() ? 0 : kScanOrder.find(from[0]); kind < kScanOrder.size();
          ++kind, from.clear()) {
       const auto prefix = kScanOrder.substr(kind, 1);
-      step_.next = page_.read(view, from.empty() ? prefix : std::string_view(from), prefix,
-                              [&](auto key, auto value) { read(view, key, value); });
+      const auto first = from.empty() ? prefix : std::string_view(from);
+      step_.next = prefix == kInodesPrefix
+                       ? readInodes(view, first)
+                       : page_.read(view, first, prefix,
+                                    [&](auto key, auto value) { read(view, key, value); });
       if (!step_.next.empty()) break;
     }
     return std::move(step_);
   }
 
  private:
+  // Inodes and kept inodes are read as one sequence by their numbers. A removal keeps the number,
+  // and a restore takes a higher one, so neither moves a layout behind the cursor.
+  std::string readInodes(const View& view, std::string_view from) {
+    const auto keptEnd = readKept(view, from, {}, [](auto, auto) {});
+    const auto end = page_.read(view, from, kInodesPrefix, [&](auto key, auto value) {
+      if (keptEnd.empty() || key < keptEnd) read(view, key, value);
+    });
+    return readKept(view, from, end, [&](auto key, auto value) { addKept(key, value); });
+  }
+
+  void addKept(std::string_view key, std::string_view value) {
+    const auto inode = inodeOfTrashKey(key);
+    const auto kept = decodeKeptInode(value);
+    if (const auto layout = inode && kept ? layoutOfKept(*inode, *kept) : std::nullopt)
+      for (const uint32_t ost : ostsOf(*layout)) ++step_.found.osts[ost].kept;
+  }
+
   void read(const View& view, std::string_view key, std::string_view value) {
     if (key.starts_with(kReservationsPrefix)) {
       const auto range = decodeReservedRange(inodeIn(key), value);
@@ -137,6 +183,8 @@ void touchOstScan(const View& view, const std::string& cursor) {
        ++kind) {
     const auto prefix = kScanOrder.substr(kind, 1);
     const auto from = cursor.starts_with(prefix) ? std::string_view(cursor) : prefix;
+    if (prefix == kInodesPrefix)
+      (void)readKept(view, from, {}, [](auto, auto value) { (void)decodeKeptInode(value); });
     if (!page.read(view, from, prefix, touch).empty()) return;
   }
 }

@@ -55,6 +55,14 @@ uint64_t TrashPolicy::keepSeconds() const {
   return parts_.osts.config().valueOf(kTrash, 0);
 }
 
+void TrashPolicy::setStoreShort(bool isShort) {
+  if (std::exchange(isStoreShort_, isShort) == isShort || keepSeconds() == 0) return;
+  if (isShort)
+    spdlog::warn("removals bypass the trash, because this MDT is short of space; enlarge its disk");
+  else
+    spdlog::info("the trash keeps removals again");
+}
+
 // ---- the directories above ----
 
 TrashPolicy::Climb TrashPolicy::climb(Entry entry) const {
@@ -167,6 +175,7 @@ uint64_t TrashPolicy::numberFor(SessionId session) {
 
 Trashing TrashPolicy::decide(const Operation& op, SessionId session, uint64_t removal) {
   if ((!isOneOf<BatchOp, TreeOp>(op) && removesIn(op) == kNoInode) || keepSeconds() == 0) return {};
+  if (isStoreShort_) return {};
   Trashing trashing;
   std::map<InodeId, bool> keeps{{kNoInode, false}};
   const auto add = [&](InodeId directory, uint64_t given) {

@@ -25,6 +25,8 @@ class TrashPolicy {
 
   // How long the trash keeps an entry. 0: it is off.
   uint64_t keepSeconds() const;
+  // While the store is short of space, all removals bypass the trash, so that they free some.
+  void setStoreShort(bool isShort);
 
   // If another MDT has a directory above, these may return a wait for its answer, of at most a
   // second. Call them before decide().
@@ -65,6 +67,7 @@ class TrashPolicy {
   PolicyParts parts_;
   const TrashPeers peers_;
   const uint16_t mdt_;
+  bool isStoreShort_ = false;
   std::map<Entry, Answer> answers_;
   Condition answered_;
   std::map<SessionId, Unnumbered> unnumbered_;  // the sessions that send no numbers

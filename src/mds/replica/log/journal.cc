@@ -4,15 +4,31 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <cstring>
 #include <utility>
 
 #include "mds/replica/log/generation.h"
 #include "mds/replica/log/scratch_store.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
+#include "process/lmdb_pages.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
+namespace {
+
+// A pin has the end of LMDB's meta page.
+uint64_t unusedBytesOf(const Pin& pin) {
+  LmdbMeta meta{};
+  const size_t bytes = std::min(pin.meta().size(), sizeof meta);
+  std::memcpy(reinterpret_cast<char*>(&meta) + (sizeof meta - bytes), pin.meta().data(), bytes);
+  uint64_t pages = meta.lastPage;
+  for (const auto& table : meta.tables)
+    pages -= std::min(pages, table.branchPages + table.leafPages + table.overflowPages);
+  return pages * meta.tables[0].pad;
+}
+
+}  // namespace
 
 std::unique_ptr<Journal> Journal::open(const std::string& directory, const JournalOptions& options,
                                        const Member& self) {
@@ -133,6 +149,8 @@ void Journal::saveCheckpoint(bool clean) {
   });
   const ReplicaGroup group{generationOfTerm(snapshot.last.term), snapshot.members};
   if (group != group_ && saveReplicaGroup(directory_, group)) group_ = group;
+  unusedBytes_ = unusedBytesOf(*pin);
+  unusedAtCount_ = appliedCount(pin->view());
   pin_ = std::move(pin);
   log_->cut(snapshot.last.index);
   std::lock_guard alsoLock(mutex_);
@@ -142,6 +160,15 @@ void Journal::saveCheckpoint(bool clean) {
 LogPrefix Journal::lastCheckpoint() const {
   std::lock_guard lock(saving_);
   return snapshot_;
+}
+
+// The count is read first, so that the unused bytes are never older.
+StoreFill Journal::fill() const {
+  const uint64_t count = unusedAtCount_;
+  return {.mapBytes = options_.store.mapBytes,
+          .fileBytes = store_->fileBytes(),
+          .unusedBytes = unusedBytes_,
+          .appliedCount = count};
 }
 
 bool Journal::changed() {

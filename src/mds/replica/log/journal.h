@@ -6,6 +6,7 @@
 // checkpoints.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -16,6 +17,7 @@
 #include "mds/replica/log/checkpoint_file.h"
 #include "mds/replica/log/replica_marks.h"
 #include "mds/replica/log/segment_log.h"
+#include "mds/replica/log/store_fill.h"
 #include "mds/state/store/buffered_store.h"
 #include "mds/state/store/lmdb_store.h"
 
@@ -59,6 +61,8 @@ class Journal {
   void checkpoint();
   // Of the last one. Any thread.
   LogPrefix lastCheckpoint() const;
+  // Without `isFull`. Any thread; it does not wait for a checkpoint.
+  StoreFill fill() const;
 
  private:
   Journal(std::string directory, const JournalOptions& options);
@@ -74,6 +78,7 @@ class Journal {
   std::unique_ptr<LmdbStore> store_;
   std::unique_ptr<BufferedStore> buffered_;  // over it
   std::unique_ptr<SegmentLog> log_;
+  std::atomic<uint64_t> unusedBytes_ = 0, unusedAtCount_ = 0;  // see StoreFill
 
   std::mutex checkpointing_;   // over the group and the pin
   ReplicaGroup group_;         // as it was saved

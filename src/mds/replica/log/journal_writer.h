@@ -52,6 +52,11 @@ class JournalWriter final : public ReplicaStorage {
                                           std::vector<Command> commands) override;
   Room room() override { return room_; }
   kj::Promise<void> lookForRoom() override;
+  StoreFill storeFill() override {
+    StoreFill fill = journal_.fill();
+    fill.isFull = room_ != Room::kPlenty;
+    return fill;
+  }
 
  private:
   struct Job {

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "mds/replica/log/store_fill.h"
 #include "mds/state/model/command.h"
 #include "mds/state/store/store.h"
 
@@ -36,6 +37,7 @@ class Log {
   virtual bool isServing() const = 0;
   // Compares the whole store between the replicas. One that the majority outvotes repairs itself.
   virtual kj::Promise<ReplicaComparison> compareReplicas() { return ReplicaComparison{}; }
+  virtual StoreFill storeFill() const { return {}; }
 };
 
 }  // namespace trainfs::mds

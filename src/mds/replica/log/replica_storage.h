@@ -12,6 +12,7 @@
 #include "mds/replica/log/batch.h"
 #include "mds/replica/log/replica_marks.h"
 #include "mds/replica/log/retention.h"
+#include "mds/replica/log/store_fill.h"
 #include "mds/state/model/command.h"
 #include "mds/state/model/log_entry.h"
 #include "mds/state/store/store.h"
@@ -70,6 +71,7 @@ class ReplicaStorage {
   // What may still be logged, as far as is known; and a closer look, after what was asked before.
   virtual Room room() = 0;
   virtual kj::Promise<void> lookForRoom() = 0;
+  virtual StoreFill storeFill() { return {}; }
 };
 
 }  // namespace trainfs::mds

@@ -83,6 +83,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   kj::Promise<void> confirm() override;
   bool isConfirmed() const override;
   kj::Promise<ReplicaComparison> compareReplicas() override { return scrub_.compareAll(); }
+  StoreFill storeFill() const override { return storage_.storeFill(); }
 
   // True: it leads, its store has all that was ever answered, and from now on it serves, until
   // isServing() says that others may have led since. What was known besides the store is void then.

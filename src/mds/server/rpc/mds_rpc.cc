@@ -12,6 +12,7 @@
 #include "mds/cluster/map/ost_figures.h"
 #include "mds/maintenance/totals/totals_service.h"
 #include "mds/maintenance/trash/trash_service.h"
+#include "mds/maintenance/trash/trash_space.h"
 #include "mds/replica/log/generation.h"
 #include "mds/replica/net/wire.h"
 #include "mds/replica/raft/identity_keeper.h"
@@ -652,7 +653,7 @@ kj::Promise<void> MdsRpc::peer(PeerContext context) {
   else
     context.getResults().setPeer(
         makePeerRpc(leaderOf(core), core->cluster.mdts, core->crossMdt.participant, *core->totals,
-                    *core->trash));
+                    *core->trash, *core->trashSpace));
   return kj::READY_NOW;
 }
 

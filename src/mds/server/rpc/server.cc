@@ -15,6 +15,7 @@
 
 #include "auth/rpc_stream.h"
 #include "mds/maintenance/buckets/bucket_service.h"
+#include "mds/maintenance/trash/trash_space.h"
 #include "mds/replica/log/generation.h"
 #include "mds/replica/net/peer_stream.h"
 #include "mds/server/admission/peer_rules.h"
@@ -246,6 +247,8 @@ void Server::publish() {
   figures.ostsServing.set(serving);
   figures.setChains(endpoint_->core ? endpoint_->core->cluster.chains.counts() : ChainCounts{});
   figures.buckets.set(endpoint_->core ? endpoint_->core->buckets->tasks.counts() : BucketCounts{});
+  figures.trash.set(endpoint_->core ? endpoint_->core->trashSpace->gauges()
+                                    : TrashGauges<uint64_t>{});
 }
 
 kj::Promise<void> Server::publishForever() {

@@ -7,6 +7,7 @@
 #include "mds/maintenance/policy/trash_policy.h"
 #include "mds/maintenance/totals/totals_service.h"
 #include "mds/maintenance/trash/trash_service.h"
+#include "mds/maintenance/trash/trash_space.h"
 #include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/maintenance/trees/tree_service.h"
 #include "mds/server/access/access_service.h"
@@ -137,6 +138,9 @@ Core::Core(const Parts& parts, ServerOptions options)
           TrashService::Parts{leader.log, *trashPolicy, crossMdt.promised, crossMdt.coordinator,
                               upkeep.recovery},
           crossMdt.trashPeers())),
+      trashSpace(std::make_unique<TrashSpace>(
+          policyParts(), leader.log, *trashPolicy, leader.statistics.trash,
+          [this](uint16_t mdt) -> TrashSpacePeer& { return crossMdt.links.trashSpaceOf(mdt); })),
       buckets(std::make_unique<BucketService>(policyParts(), mutations.names, crossMdt.promised,
                                               relocation->tiers, leader.statistics)) {
   connectServices();
@@ -162,6 +166,7 @@ void Core::connectServices() {
     leader.setEvictAfter(osts.config().valueOf(kEvictAfter, 0));
     service.pushMap();
     grantEras->kick();
+    trashSpace->figures.kick();
   });
   cluster.mdts.onChange([this] { osts.setMdts(cluster.mdts.addresses()); });
   cluster.mdts.besides([this](rpc::Mds::Client mdt0) {
@@ -179,6 +184,7 @@ void Core::connectServices() {
     return trashPolicy->decide(command.op, command.session, 0);
   });
   upkeep.truncations.onSizeToBeAsked([this] { upkeep.recovery.kick(); });
+  relocation->drain.vacateTrashBy([this](uint32_t ost) { trashSpace->vacate(ost); });
 }
 
 void Core::startTasks() {
@@ -198,6 +204,11 @@ void Core::startTasks() {
   tasks.add(crossMdt.participant.run());
   tasks.add(crossMdt.quotas.run());
   tasks.add(runDespiteDamage(leader, "the count of directory totals", *totals));
+  tasks.add(runDespiteDamage(leader, "the expiry of the trash", trashSpace->expiry));
+  tasks.add(runDespiteDamage(leader, "a purge for space on OSTs", trashSpace->osts));
+  tasks.add(runDespiteDamage(leader, "a purge for space on the MDT", trashSpace->mdt));
+  tasks.add(runDespiteDamage(leader, "a purge for the removal of an OST", *trashSpace));
+  tasks.add(runDespiteDamage(leader, "the count of the trash", trashSpace->figures));
   tasks.add(buckets->tasks.runTicks());
   tasks.add(buckets->tasks.runPrefetches());
   tasks.add(buckets->tasks.runShardPrefetches());

@@ -46,6 +46,7 @@ struct RelocationServices;
 class TotalsService;
 class TrashPolicy;
 class TrashService;
+class TrashSpace;
 class TreeService;
 
 // The sessions of clients, and the locks and delegations that they hold.
@@ -145,6 +146,7 @@ class Core final {
   const std::unique_ptr<TreeService> trees;
   const std::unique_ptr<TotalsService> totals;
   const std::unique_ptr<TrashService> trash;
+  const std::unique_ptr<TrashSpace> trashSpace;
   const std::unique_ptr<BucketService> buckets;
 
  private:

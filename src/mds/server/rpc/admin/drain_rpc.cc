@@ -46,7 +46,7 @@ class DrainRpc final : public LeaderRpc<rpc::DrainService> {
     const auto in = context.getParams();
     const auto cursor = in.getCursor().asChars();
     auto step = drain_.scan(decodeOstSet(in.getOsts()), in.getConfigVersion(),
-                            std::string(cursor.begin(), cursor.size()));
+                            std::string(cursor.begin(), cursor.size()), in.getSparesTrash());
     return step.then([context](const DrainService::Scanned& scanned) mutable {
       auto out = context.getResults();
       encodeRefusal(scanned.refusal, out);
@@ -60,6 +60,7 @@ class DrainRpc final : public LeaderRpc<rpc::DrainService> {
         entry.setFiles(use.files);
         entry.setBytes(use.bytes);
         entry.setPending(use.pending);
+        entry.setKept(use.kept);
       }
     });
   }

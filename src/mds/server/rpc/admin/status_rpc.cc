@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "auth/keyring.h"
+#include "mds/maintenance/trash/trash_space.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/rpc/admin/admin_rpc.h"
 #include "protocol/config_wire.h"
@@ -24,6 +25,16 @@ struct StatusRange {
   size_t budget = kStatusPageItems;
 };
 using StatusRest = std::optional<uint64_t>;
+
+void encodeTrashStatus(Core& core, rpc::TrashStatus::Builder out) {
+  const TrashTotals totals = core.trashSpace->figures.sum();
+  out.setEntries(totals.entries);
+  out.setDataBytes(totals.dataBytes);
+  out.setMetadataBytes(totals.metadataBytes);
+  out.setOldestSeconds(totals.oldestNs / kNanosecondsPerSecond);
+  out.setPurgedEarlySeconds(totals.purgedEarlyNs / kNanosecondsPerSecond);
+  out.setNowSeconds(trashTimeOf(core.mutations.choices.clock().now()) / kNanosecondsPerSecond);
+}
 
 void encodeStatusSummary(Core& core, bool isRestricted, rpc::ClusterStatus::Builder out) {
   out.setFsname(core.leader.fsname.c_str());
@@ -46,6 +57,7 @@ void encodeStatusSummary(Core& core, bool isRestricted, rpc::ClusterStatus::Buil
   const auto policy = core.leader.options.keyring->policy();
   out.setAuthMode(static_cast<uint8_t>(policy->mode));
   out.setEncryptData(policy->encryptData);
+  if (core.trashSpace->figures.isActive()) encodeTrashStatus(core, out.initTrash());
   if (!isRestricted) out.setSessionCount(core.clients.sessions.size());
   if (core.leader.mdtIndex == 0) core.cluster.chains.encodeHeldBack(out.initReplication());
 }
@@ -88,6 +100,7 @@ StatusRest encodeOstList(Core& core, StatusRange& range, rpc::ClusterStatus::Bui
     const Ost& ost = all.at(index);
     encode({index, ost.record.uuid, ost.record.host, ost.space, ost.active, ost.connections},
            osts[next]);
+    osts[next].setTrashBytes(ost.trash.bytes);
     osts[next++].setLost(ost.lost);
   }
   return end == all.end() ? StatusRest() : end->first;

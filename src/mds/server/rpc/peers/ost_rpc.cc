@@ -1,6 +1,7 @@
 #include "mds/server/rpc/peers/ost_rpc.h"
 
 #include "mds/cluster/replication/replication_admin.h"
+#include "mds/maintenance/trash/trash_space.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/admission/peer_rules.h"
 #include "mds/server/rpc/leader_rpc.h"
@@ -76,6 +77,7 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
         cluster_(core->cluster),
         sessions_(core->clients.sessions),
         service_(core->service),
+        trash_(*core->trashSpace),
         index_(index),
         registration_(registration),
         server_(core->osts.find(index)->server),
@@ -99,6 +101,7 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
     }
     results.setPolicy(
         bytes(policyFor(*leader_->options.keyring, peer_, context.getParams().getPolicyVersion())));
+    results.setHasTrash(trash_.figures.isActive());
     if (leader_->mdtIndex == 0) {
       results.setFeatureLevel(featureLevels(*leader_->store.snapshot()).level);
       auto mdts = cluster_.mdts.addresses();
@@ -127,6 +130,15 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
         if (valid[i]) encodeKey({sessions[i].getSession()}, keys[i]);
     }
     return kj::READY_NOW;
+  }
+  kj::Promise<void> freeSpace(FreeSpaceContext context) override {
+    const auto listed = context.getParams().getChains();
+    KJ_REQUIRE(listed.size() <= rpc::CHAINS_PER_OST_MAX, "too many chains in one request",
+               listed.size());
+    std::vector<uint32_t> chains;
+    for (const uint32_t chain : listed) chains.push_back(chain);
+    const auto retried = co_await trash_.osts.freeSpace(std::move(chains));
+    context.getResults().setRetry(kj::arrayPtr(retried.data(), retried.size()));
   }
   kj::Promise<void> watchChains(WatchChainsContext context) override {
     requireChainAccess();
@@ -188,6 +200,7 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
   ClusterServices& cluster_;
   SessionTable& sessions_;
   SessionService& service_;
+  TrashSpace& trash_;
   const uint32_t index_;
   const uint64_t registration_;
   const uint64_t server_;

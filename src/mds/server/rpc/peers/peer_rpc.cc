@@ -14,12 +14,13 @@ namespace {
 class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
  public:
   PeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant, TotalsPeer& totals,
-          TrashPeer& trash)
+          TrashPeer& trash, TrashSpacePeer& trashSpace)
       : LeaderRpc(std::move(leader)),
         mdts_(mdts),
         participant_(participant),
         totals_(totals),
-        trash_(trash) {}
+        trash_(trash),
+        trashSpace_(trashSpace) {}
 
   kj::Promise<void> seeName(SeeNameContext context) override {
     auto params = context.getParams();
@@ -188,18 +189,33 @@ class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
     context.getResults().setBypasses(bypasses);
   }
 
+  kj::Promise<void> trashTotals(TrashTotalsContext context) override {
+    const auto totals = co_await trashSpace_.trashTotals();
+    context.getResults().setTotals(bytes(encodeTrashTotals(totals)));
+  }
+
+  kj::Promise<void> trashShares(TrashSharesContext context) override {
+    const auto listed = context.getParams().getOsts();
+    KJ_REQUIRE(listed.size() <= kShortOstsAtOnce, "too many OSTs in one request", listed.size());
+    std::vector<uint32_t> osts;
+    for (const uint32_t ost : listed) osts.push_back(ost);
+    const auto shares = co_await trashSpace_.trashShares(std::move(osts));
+    context.getResults().setShares(bytes(encodeTrashShares(shares)));
+  }
+
  private:
   MdtTable& mdts_;
   Participant& participant_;
   TotalsPeer& totals_;
   TrashPeer& trash_;
+  TrashSpacePeer& trashSpace_;
 };
 
 }  // namespace
 
 rpc::MdtPeer::Client makePeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant,
-                                 TotalsPeer& totals, TrashPeer& trash) {
-  return kj::heap<PeerRpc>(std::move(leader), mdts, participant, totals, trash);
+                                 TotalsPeer& totals, TrashPeer& trash, TrashSpacePeer& trashSpace) {
+  return kj::heap<PeerRpc>(std::move(leader), mdts, participant, totals, trash, trashSpace);
 }
 
 }  // namespace trainfs::mds

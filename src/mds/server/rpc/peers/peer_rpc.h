@@ -7,6 +7,7 @@
 #include "mds/coordination/multi_mdt/participant.h"
 #include "mds/coordination/multi_mdt/totals_peer.h"
 #include "mds/coordination/multi_mdt/trash_peer.h"
+#include "mds/coordination/multi_mdt/trash_space_peer.h"
 #include "mds/server/service/leadership.h"
 #include "mdt_peer.capnp.h"
 #include "oss.capnp.h"
@@ -14,7 +15,7 @@
 namespace trainfs::mds {
 
 rpc::MdtPeer::Client makePeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant,
-                                 TotalsPeer& totals, TrashPeer& trash);
+                                 TotalsPeer& totals, TrashPeer& trash, TrashSpacePeer& trashSpace);
 // Of MDT0: how the other MDTs get the chain table (oss.capnp).
 rpc::ChainKeeper::Client makeChainKeeper(LeadershipPtr leader, OstTable& osts);
 
