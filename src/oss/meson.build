@@ -16,7 +16,7 @@ oss_core_lib = static_library('oss_core',
   'data/access.cc', 'data/authenticator.cc', 'loop/socket_writer_tls.cc', 'loop/stream.cc',
   'disk/threaded_disk_queue.cc',
   'store/index/commit_queue.cc', 'store/mark_log.cc', 'store/object_store_stream.cc',
-  'store/space_grants.cc', 'control/set_aside.cc', 'control/upkeep.cc',
+  'store/space_grants.cc', 'store/trash_requests.cc', 'control/set_aside.cc', 'control/upkeep.cc',
   'store/index/index_changes.cc', 'store/index/index_database.cc', 'store/index/index_file.cc',
   'store/index/index_rebuild.cc', 'store/index/start_file.cc',
   'store/clone_step.cc', 'store/object_store_clone.cc',
@@ -34,7 +34,7 @@ oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_peer_
 
 oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',
   'control/session_checks.cc', 'control/chain_agent.cc', 'control/known_rows.cc', 'control/addresses.cc', 'control/disk_watch.cc',
-  'control/leader_watch.cc', 'control/lease_renewals.cc',
+  'control/leader_watch.cc', 'control/lease_renewals.cc', 'control/trash_relay.cc',
   include_directories: includes,
   dependencies: [oss_core, rpc, auth_rpc, host_counters])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc, auth_rpc, host_counters])

@@ -27,6 +27,8 @@ constexpr std::chrono::seconds kRefusingAfter{120};
 // A slower copy is abandoned, long before the sender would report this member.
 constexpr std::chrono::seconds kCloneCopyMax{45};
 constexpr std::chrono::milliseconds kRoomMaxAge{50};
+// The head holds the object's lock meanwhile, and a purge may have to destroy that object.
+constexpr std::chrono::seconds kResyncAwaitsTrashMax{5};
 // What a request without data counts for the rebuild rate.
 constexpr uint64_t kResyncRequestBytes = 4 * kKiB;
 
@@ -267,6 +269,17 @@ Task<PeerReply> Member::applyCursor(ChainEpoch& epoch, const PeerRequest& reques
   co_return PeerReply{.error = status ? 0 : EIO};
 }
 
+// A resync that fails for lack of space makes this member resign.
+Task<> Member::awaitSpaceForResync(const ChainEpoch& epoch, uint64_t bytes) {
+  const auto lacksSpace = [&] {
+    return spareBytes() <
+           board.rebuildingBytes + bytes + kResyncWriteBytesMax + kRebuildMetadataBytes;
+  };
+  Backoff backoff(reactor);
+  while (!epoch.ended && backoff.waited() < kResyncAwaitsTrashMax && lacksSpace() && awaitsTrash())
+    co_await backoff.wait();
+}
+
 Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request) {
   if (concernsCursor(request.op)) co_return co_await applyCursor(epoch, request);
   // The resync compares all its blocks before this member serves. If this fails, so does the
@@ -274,6 +287,8 @@ Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request)
   if (!epoch.serves() && request.op != PeerOp::kList &&
       epoch.row.find(epoch.path[epoch.position])->isNew)
     (void)co_await store.acceptUnverified(request.object);
+  if (awaitsTrash && request.op == PeerOp::kWrite && (request.flags & kPeerResyncs) != 0)
+    co_await awaitSpaceForResync(epoch, request.data.size());
   PeerReply reply;
   Status status = Done{};
   if (mayRepeat(request.op)) {

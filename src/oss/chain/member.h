@@ -43,6 +43,8 @@ struct MemberContext {
   std::string name;                      // of the OST
   WorkerShare share;
   ChainLimits limits;
+  // For an OST that lacks space. True: an MDT may free some by purging its trash. May be null.
+  std::function<bool()> awaitsTrash = {};
 };
 
 // Counts as a running local change of the epoch, so that the next epoch waits for it. Check
@@ -143,6 +145,7 @@ class Member : public MemberContext {
   Task<Status> change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> write(const PeerRequest& request, Admission admission);
   Task<Status> writeForRebuild(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
+  Task<> awaitSpaceForResync(const ChainEpoch& epoch, uint64_t bytes);
   Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);

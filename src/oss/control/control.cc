@@ -10,6 +10,7 @@
 #include "auth/rpc_stream.h"
 #include "oss/chain/marks.h"
 #include "oss/control/control_rpc.h"
+#include "oss/control/trash_relay.h"
 #include "protocol/hello.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/host_port.h"
@@ -362,6 +363,8 @@ kj::Promise<void> Control::keepRegistered(Link& link, Registration& own, rpc::Md
       refused = co_await registerOst(own, mds, host);
       if (refused == 0) {
         auto registered = keepRenewing(link, own, reported);
+        registered = registered.exclusiveJoin(
+            relayTrashRequests(timer_, *osts_[own.number], own.mdt, *own.client));
         if (own.mdt == 0)
           registered =
               registered.exclusiveJoin(agents_[own.number]->follow(*own.client, hostOf(link.node)));
@@ -547,6 +550,7 @@ kj::Promise<void> Control::renew(Link& link, Registration& own) {
   learnPolicy(link, response.getPolicy());
   link.denial.clear();
   leaseOf(own).extendTo(endOfLease(own, sent));
+  osts_[own.number]->trash.noteRenewal(own.mdt, response.getHasTrash(), sent);
   if (own.mdt != 0) co_return;
   warnIfUnprotected();
   osts_[own.number]->chainVersion = renewed.chainVersion;

@@ -14,6 +14,7 @@
 #include "oss/store/object_list.h"
 #include "process/host_counters.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/space.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
 
@@ -203,6 +204,13 @@ class OssControlServer final : public rpc::OssControl::Server {
 
   kj::Promise<void> setGrantEra(SetGrantEraContext context) override {
     grantEra_.announce(context.getParams().getEra());
+    return kj::READY_NOW;
+  }
+
+  kj::Promise<void> space(SpaceContext context) override {
+    const auto found = spaceOf(directory_);
+    KJ_REQUIRE(found.ok(), "statvfs failed", strerror(found.errnoOrZero()));
+    encodeSpace(*found, context.getResults().initStats());
     return kj::READY_NOW;
   }
 

@@ -61,7 +61,11 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
                       .space = [&gauge = ost->space] { return gauge.measure(); },
                       .name = ost->name,
                       .share = {config.number, config.count},
-                      .limits = config.chainLimits}));
+                      .limits = config.chainLimits,
+                      .awaitsTrash = [&own = *ost] {
+                        return own.trash.shouldRetry({own.target.index},
+                                                     std::chrono::steady_clock::now());
+                      }}));
     peerServer_.addOst(ost->target.index, *replicas_.back());
   }
   if (config_.group) config_.group->join(*this);
@@ -130,8 +134,8 @@ Task<Reply> DataWorker::executeOwn(Request& request) {
     request.isHot = (first.flags & kExtentHot) != 0 && recentReads_.isHot(object, request.received);
   }
   Ost& target = ost(request.ost);
-  return perform(reactor_, store(request.ost), replicas(request.ost), target.space, target.name,
-                 request);
+  return perform(reactor_, store(request.ost), replicas(request.ost), target.space, target.trash,
+                 target.name, request);
 }
 
 void DataWorker::run() {

@@ -302,6 +302,14 @@ Task<bool> mustBeRefused(ObjectStore& store, SpaceGauge& space, const Request& w
   co_return false;
 }
 
+// The client repeats the request while an MDT can free space by purging its trash.
+Reply refuseForSpace(TrashRequests& trash, const BulkHeader& request) {
+  const bool allocates = request.op == BulkOp::kWrite || request.op == BulkOp::kClone;
+  if (allocates && trash.shouldRetry({request.chain}, std::chrono::steady_clock::now()))
+    return refuse(request, BulkStatus::kRetry);
+  return refuse(request, BulkStatus::kIoError, ENOSPC);
+}
+
 bool spendSpaceGrant(SpaceGauge& space, const Request& write) {
   uint64_t bytes = 0;
   for (const auto& extent : write.extents) {
@@ -359,7 +367,7 @@ Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode) {
 }
 
 Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, SpaceGauge& space,
-                    const std::string& ostName, Request& request) {
+                    TrashRequests& trash, const std::string& ostName, Request& request) {
   const BulkOp op = request.header.op;
   // What the network did to it must not become durable.
   if (op == BulkOp::kWrite && !payloadIsWhole(request))
@@ -370,7 +378,7 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
     claim.emplace(space, request.header.payloadBytes, request.received);
     if (!claim->fits() && !request.hasSpace && co_await mustBeRefused(store, space, request)) {
       claim->cancel();
-      co_return refuse(request.header, BulkStatus::kIoError, ENOSPC);
+      co_return refuseForSpace(trash, request.header);
     }
   }
 
@@ -403,6 +411,7 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
 
   for (auto& outcome : outcomes) {
     if (outcome.error == 0) continue;
+    if (outcome.error == ENOSPC) co_return refuseForSpace(trash, request.header);
     BulkStatus status = statusOfError(outcome.error, isForReplica(request.header));
     co_return refuse(request.header, status, status == BulkStatus::kIoError ? outcome.error : 0);
   }

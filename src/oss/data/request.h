@@ -10,6 +10,7 @@
 #include "oss/loop/buffer_pool.h"
 #include "oss/store/object_store.h"
 #include "oss/store/space_gauge.h"
+#include "oss/store/trash_requests.h"
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::oss {
@@ -67,6 +68,6 @@ Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode = 
 // Runs an admitted request (not a hello or reservation) against the objects of its OST. The
 // reply's payload may be in the request's buffer, which stays with the request.
 Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, SpaceGauge& space,
-                    const std::string& ostName, Request& request);
+                    TrashRequests& trash, const std::string& ostName, Request& request);
 
 }  // namespace trainfs::oss

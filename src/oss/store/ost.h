@@ -15,6 +15,7 @@
 #include "oss/store/listeners.h"
 #include "oss/store/object_index.h"
 #include "oss/store/space_gauge.h"
+#include "oss/store/trash_requests.h"
 #include "trainfs/process/mgs_nodes.h"
 #include "trainfs/process/target.h"
 
@@ -68,6 +69,7 @@ struct Ost {
 
   std::function<Result<Space>()> askFileSystem = [this] { return spaceOf(directory); };
   SpaceGauge space{[this] { return askFileSystem(); }};
+  TrashRequests trash;
 
   // Some object may be dirty that no worker's cleaner knows of, or can make clean.
   std::atomic<bool> unclean{false};
