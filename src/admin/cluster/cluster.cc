@@ -26,7 +26,8 @@ std::vector<TargetStatus> decodeTargets(capnp::List<rpc::TargetStatus>::Reader t
                       .availableBytes = target.getAvailableBytes(),
                       .files = target.getFiles(),
                       .freeFiles = target.getFreeFiles(),
-                      .connections = decodeConnections(target.getConnections())});
+                      .connections = decodeConnections(target.getConnections()),
+                      .trashBytes = target.getTrashBytes()});
   std::sort(result.begin(), result.end(),
             [](const auto& a, const auto& b) { return a.index < b.index; });
   return result;
@@ -114,6 +115,13 @@ ClusterStatus decodeStatus(rpc::ClusterStatus::Reader status, const HostPort& se
   decodeLists(status, result);
   decodeReplication(status, result);
   result.sessionCount = std::max<size_t>(status.getSessionCount(), result.sessions.size());
+  const auto trash = status.getTrash();
+  result.trash = {.entries = trash.getEntries(),
+                  .dataBytes = trash.getDataBytes(),
+                  .metadataBytes = trash.getMetadataBytes(),
+                  .oldestSeconds = trash.getOldestSeconds(),
+                  .purgedEarlySeconds = trash.getPurgedEarlySeconds(),
+                  .nowSeconds = trash.getNowSeconds()};
   result.authMode = static_cast<auth::Mode>(status.getAuthMode());
   result.listensBeyondLoopback = listensBeyondLoopback(result);
   // What it listens on may be an address that nobody else can use; this one has been used.

@@ -47,6 +47,7 @@ struct TargetStatus {
   ScrubReport scrub;                 // likewise
   std::vector<std::string> furtherAddresses = {};  // likewise
   std::string diskFault = {};                      // likewise; if it is active, it can be read
+  uint64_t trashBytes = 0;                         // likewise; the figures count it as free
 
   bool isWritable() const { return active && diskFault.empty(); }
   const std::string& nodeName() const { return node.empty() ? address : node; }
@@ -73,6 +74,12 @@ struct RefusedTarget {
   }
 };
 
+// See TrashStatus in mds.capnp.
+struct TrashSummary {
+  uint64_t entries = 0, dataBytes = 0, metadataBytes = 0;
+  uint64_t oldestSeconds = 0, purgedEarlySeconds = 0, nowSeconds = 0;
+};
+
 struct DataPort {
   uint32_t ost = 0;
   std::string host;
@@ -96,6 +103,7 @@ struct ClusterStatus {
   auth::Mode authMode = auth::Mode::kOff;
   bool listensBeyondLoopback = false;  // some server does
   size_t sessionCount = 0;             // also if `sessions` was not requested
+  TrashSummary trash = {};
 };
 
 // Goes through the mount if tfs has no key and the mount has one. The lists of other sections may be

@@ -40,6 +40,7 @@ nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
     shown["rack"] = target.rack;
     shown["maintenance"] = isInMaintenance(status, target.index);
     shown["draining"] = status.config.isDraining(target.index);
+    shown["trash_bytes"] = target.trashBytes;
   }
   return shown;
 }

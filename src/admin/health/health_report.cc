@@ -11,6 +11,7 @@
 #include "admin/health/bucket_health.h"
 #include "admin/health/loss_health.h"
 #include "admin/health/replication.h"
+#include "admin/health/trash_summary.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "backup_formats/snapshot_schedules.h"
@@ -122,6 +123,7 @@ nlohmann::json healthJson(const Mount& mount, const HealthReport& report) {
           {"authentication", status.error.empty() ? nlohmann::json(auth::modeName(status.authMode))
                                                   : nlohmann::json()},
           {"backups", backups},
+          {"trash", status.error.empty() ? trashSummaryJson(status) : nlohmann::json()},
           {"findings", findingsJson(report.findings)},
           {"unchecked", uncheckedJson(report.unchecked)}};
 }

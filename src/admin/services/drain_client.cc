@@ -28,7 +28,7 @@ Failure callDrainService(const Mount& mdt, const auto& call) {
 }
 
 Failure countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensus& census,
-                   const std::function<void()>& onStep) {
+                   const std::function<void()>& onStep, bool purgesTrash) {
   std::vector<kj::byte> cursor;
   return callDrainService(mdt, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     for (auto sliceBegan = std::chrono::steady_clock::now();;) {
@@ -36,6 +36,7 @@ Failure countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensu
       request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
       request.setConfigVersion(census.configVersion);
       request.setCursor(kj::arrayPtr(cursor.data(), cursor.size()));
+      request.setSparesTrash(!purgesTrash);
       const auto reply = connection.call(request);
       if (reply.getError() != 0) return errorOfReply(reply);
       census.found.addLoads(reply);
@@ -44,6 +45,7 @@ Failure countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensu
         sum.files += use.getFiles();
         sum.bytes += use.getBytes();
         sum.pending += use.getPending();
+        sum.kept += use.getKept();
       }
       cursor.assign(reply.getNext().begin(), reply.getNext().end());
       if (cursor.empty()) break;
@@ -60,12 +62,12 @@ Failure countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensu
 }  // namespace
 
 OstCensus scanAllMdts(const Mount& mount, const std::vector<uint32_t>& osts, uint64_t configVersion,
-                      const std::function<void()>& onStep) {
+                      const std::function<void()>& onStep, bool purgesTrash) {
   OstCensus census{.configVersion = configVersion};
   const auto [error, mdts] = askMdts(mount);
   census.error = noReply(error);
   for (const Mount& mdt : mdts) {
-    census.error = countOnMdt(mdt, osts, census, onStep);
+    census.error = countOnMdt(mdt, osts, census, onStep, purgesTrash);
     if (!census.error) continue;
     if (census.error.code == ENOTCONN || census.error.code == EAGAIN)
       census.error.message = "every MDT must be checked, but one cannot: " + census.error.message;

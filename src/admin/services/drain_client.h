@@ -19,8 +19,9 @@ struct OstCensus {
 };
 
 // Reads every inode of every MDT, which takes time. `onStep` is called after each request.
+// `purgesTrash`: the MDTs start to purge the files in the trash that are on draining OSTs.
 OstCensus scanAllMdts(const Mount& mount, const std::vector<uint32_t>& osts, uint64_t configVersion,
-                      const std::function<void()>& onStep);
+                      const std::function<void()>& onStep, bool purgesTrash = false);
 
 // `census` may be null.
 Failure startDrain(const Mount& mount, const std::vector<uint32_t>& osts,

@@ -10,6 +10,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/health/replication.h"
+#include "admin/health/trash_summary.h"
 #include "admin/output/html.h"
 #include "admin/output/json_text.h"
 #include "admin/output/sizes.h"
@@ -100,7 +101,9 @@ Html capacitySection(const tfs::ClusterStatus& status) {
   }
   for (const auto& [tier, members] : tiers)
     add(std::string("tier ") + tiering::nameOf(tier), members);
-  return tfs::htmlSection("capacity", "Capacity", tfs::htmlTable(rows, "lrrrrl"));
+  Html content = tfs::htmlTable(rows, "lrrrrl");
+  if (tfs::usesTrash(status)) content += styled("dim", tfs::describeTrashSummary(status), "p");
+  return tfs::htmlSection("capacity", "Capacity", content);
 }
 
 Html ostTile(const tfs::ClusterStatus& status, const tfs::TargetStatus& ost, bool isSyncing) {

@@ -34,6 +34,7 @@ using Osts = std::vector<uint32_t>;  // ascending
 constexpr std::chrono::milliseconds kPollMin{200}, kPollMax{10'000};
 constexpr size_t kWarningsMax = 100;
 constexpr int kScanTriesMax = 50;  // while an MDT lacks the latest configuration
+constexpr std::chrono::seconds kPurgeStallMax{60};
 
 // What keeps an OST from being removed.
 struct Remainder {
@@ -61,6 +62,7 @@ Remainder remainderOn(const Osts& osts, const ClusterStatus& status, const Drain
     left.use.files += use.files;
     left.use.bytes += use.bytes;
     left.use.pending += use.pending;
+    left.use.kept += use.kept;
   }
   for (const ChainRow& row : status.chains)
     left.chains += std::ranges::any_of(row.members, isMeant, &ChainMember::ost) ? 1 : 0;
@@ -95,7 +97,8 @@ class Drain {
     for (const uint32_t ost : osts_) std::printf("%s %s\n", label(ost).c_str(), what);
     std::fflush(stdout);
   }
-  OstCensus scan(const Osts& osts) const;
+  OstCensus scan(const Osts& osts, bool purgesTrash = false) const;
+  OstCensus purgeTrash() const;
   void printStatus(const DrainCensus& census) const;
   void warnOnce(const std::string& text);
   void warnOfObstacles(const Remainder& left, const ManagerReply& manager);
@@ -137,9 +140,23 @@ int Drain::selectOsts() {
                  EOPNOTSUPP);
 }
 
-OstCensus Drain::scan(const Osts& osts) const {
+OstCensus Drain::scan(const Osts& osts, bool purgesTrash) const {
   Progress progress("thousand records checked");
-  return scanAllMdts(mount_, osts, status_.config.version, [&] { progress.look(); });
+  return scanAllMdts(mount_, osts, status_.config.version, [&] { progress.look(); }, purgesTrash);
+}
+
+// Scans until the purged files are destroyed, or their number has stopped falling.
+OstCensus Drain::purgeTrash() const {
+  uint64_t fewest = UINT64_MAX;
+  for (auto fellAt = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kPollMin)) {
+    OstCensus census = scan(osts_, /*purgesTrash=*/true);
+    const trainfs::OstUse left = remainderOn(osts_, status_, census.found).use;
+    const auto now = std::chrono::steady_clock::now();
+    if (left.pending < fewest) fellAt = now;
+    fewest = std::min(fewest, left.pending);
+    if (census.error || left.pending == 0 || left.files != 0 || now - fellAt > kPurgeStallMax)
+      return census;
+  }
 }
 
 void Drain::printStatus(const DrainCensus& census) const {
@@ -158,7 +175,8 @@ void Drain::printStatus(const DrainCensus& census) const {
                    {"files", left.use.files},
                    {"bytes", left.use.bytes},
                    {"chains", left.chains},
-                   {"pending", left.use.pending}});
+                   {"pending", left.use.pending},
+                   {"trash_files", left.use.kept}});
   }
   if (options_.json) printJson(all);
 }
@@ -242,6 +260,7 @@ bool Drain::isMoving(const ManagerStatus& manager, DrainCensus& census) const {
 int Drain::wait() {
   using Clock = std::chrono::steady_clock;
   const auto began = Clock::now();
+  DrainCensus drained;
   for (Clock::duration pause{};; std::this_thread::sleep_for(pause)) {
     const auto now = Clock::now();
     pause = std::clamp<Clock::duration>((now - began) / 8, kPollMin, kPollMax);
@@ -264,16 +283,17 @@ int Drain::wait() {
     }
     if (census.error) return reportError(kOst, census.error);
     const Remainder left = remainderOn(osts_, status_, census.found);
+    drained = std::move(census.found);
     if (left.isEmpty()) break;
     warnOfObstacles(left, manager);
     showProgress("left: " + left.describe());
   }
   hideProgress();
   say("is drained.");
-  if (options_.json)
-    printStatus({});
-  else
-    std::printf("To finish, run: %s\n", command("remove").c_str());
+  if (options_.json) return printStatus(drained), 0;
+  if (const uint64_t kept = remainderOn(osts_, status_, drained).use.kept; kept != 0)
+    std::printf("The removal will purge %s from the trash.\n", counted(kept, "file").c_str());
+  std::printf("To finish, run: %s\n", command("remove").c_str());
   return 0;
 }
 
@@ -282,10 +302,18 @@ int Drain::remove() {
     if (!status_.config.isDraining(ost) && !status_.config.isRemoved(ost))
       return failure(kOst.name,
                      label(ost) + " has not been drained; first run: " + command("drain"), EBUSY);
-  const OstCensus census = scan(osts_);
+  OstCensus census = scan(osts_);
+  // The trash loses its files only when nothing else is in the way.
+  if (const Remainder left = remainderOn(osts_, status_, census.found);
+      !census.error && left.isEmpty() && left.use.kept != 0) {
+    warning(kOst.name, "purging " + counted(left.use.kept, "file") +
+                           " from the trash, whose only copy is on the drained OSTs");
+    census = purgeTrash();
+  }
   if (census.error) return reportError(kOst, census.error);
   for (const uint32_t ost : osts_)
-    if (const Remainder left = remainderOn({ost}, status_, census.found); !left.isEmpty())
+    if (const Remainder left = remainderOn({ost}, status_, census.found);
+        !left.isEmpty() || left.use.kept != 0)
       return failure(kOst.name,
                      fmt::format("{} still has {}; nothing has been removed; wait with: {}",
                                  label(ost), left.describe(), command("drain")),

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/health/trash_summary.h"
 #include "admin/output/json_text.h"
 #include "striping/pools.h"
 #include "tfs/access/sources.h"
@@ -89,6 +90,7 @@ nlohmann::json dfJson(const Mount& mount, const ClusterStatus& status, const DfO
           {"mounted_on", mount.place()},
           {"mdts", shown("MDT", status.mdts, options.mdts, options.mdt)},
           {"osts", shown("OST", status.osts, options.osts, options.ost)},
+          {"trash", trashSummaryJson(status)},
           {"summary",
            {{"total_bytes", sum.totalBytes},
             {"free_bytes", sum.freeBytes},

@@ -4,6 +4,7 @@
 
 #include <sstream>
 
+#include "admin/health/trash_summary.h"
 #include "striping/placement.h"
 #include "trainfs/base/space.h"
 
@@ -209,6 +210,8 @@ std::string formatDf(const ClusterStatus& status, const std::string& mountPoint,
   Row row{"filesystem_summary:", mountPoint, sum, true};
   if (header) text += "\n";
   text += joined(fields, [&](DfField field) { return value(field, row, options); });
+  if (header && options.fields.empty() && usesTrash(status))
+    text += describeTrashSummary(status) + "\n";
   if (header) text += "\n";
   return text;
 }

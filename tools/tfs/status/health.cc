@@ -13,6 +13,7 @@
 #include "admin/health/backup_health.h"
 #include "admin/health/health_report.h"
 #include "admin/health/replication.h"
+#include "admin/health/trash_summary.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -89,6 +90,7 @@ void printReport(const Mount& mount, const HealthReport& report) {
   std::puts(")");
   for (const auto& job : backup::statusIn(status.config))
     std::puts(describeBackupAges(job, std::time(nullptr)).c_str());
+  if (usesTrash(status)) std::puts(describeTrashSummary(status).c_str());
   // A monitoring job without an admin key would get the same lines at every run.
   const bool namesGaps = isatty(STDERR_FILENO) != 0 || report.survey.isOnlyThroughMount ||
                          whyNoAdminCheck(mount, report.survey).empty();
