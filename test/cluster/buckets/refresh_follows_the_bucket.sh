@@ -1,5 +1,5 @@
 # After a refresh, a directory has what a new link would show and the local changes, also under a quota.
-# A refresh that would remove over half of the files changes nothing.
+# A refresh that would remove over half of the files changes nothing. The trash keeps what a refresh removes.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/buckets/buckets.sh
@@ -8,6 +8,7 @@ in_own_network "$0"
 # shellcheck source=test/lib/buckets/commands.sh
 . "$ROOT/test/lib/buckets/commands.sh"
 start_bucket_server versioned
+up_options=(--trash 24h --trash-min-age 0)
 start_cluster 1
 data=$mnt/data
 names() { find "$data" -mindepth 1 -printf '%P\n' | LC_ALL=C sort | xargs; }
@@ -66,3 +67,7 @@ kill -HUP "$(minicluster pid agent0)"
 until_true 60 grep -q "would remove 2 of 2 files" "$cluster/log/agent0.log"
 has_finding notice:bucket_task_failed || fail "tfs health lacks the refused refresh"
 expect "a c" names
+
+echo "-- the trash"
+says 0 "restored 1 file" trash restore "$data/b"
+expect new cat "$data/b"
