@@ -28,6 +28,7 @@ from .losses.faults import OUTCOMES, JobFault
 from .plan import COVERING_SEEDS, FAMILIES, KINDS, Plan, allowed_kinds
 from .private_actions import BuildTree
 from .run import Run
+from .trash_actions import PARTIAL, WHOLE
 
 EVENTS_SHOWN = 20
 EXAMPLES = """examples:
@@ -178,6 +179,8 @@ def run_seeds(options):
     print_kinds(lambda kind: counts[kind.name] and f"{kind.name}={counts[kind.name]}")
     if any(counts[name] for name in BuildTree.outcomes):
         print_wrapped("private trees", " ".join(f"{name}={counts[name]}" for name in BuildTree.outcomes))
+    if counts[WHOLE] or counts[PARTIAL]:
+        print_wrapped("trash", " ".join(f"{name}={counts[name]}" for name in (WHOLE, PARTIAL)))
     if any(counts[kind.name] for kind in JobFault.kinds()):
         print_wrapped("losses", " ".join(f"{name}={counts[name]}" for name in OUTCOMES))
     if any(counts[name] for name in bucket_results.OUTCOMES):

@@ -46,7 +46,8 @@ class Cluster:
             for name in self.servers:
                 self.disks[name] = [Disk(path, self.dir / f"disk-{path.name}") for path in self.targets(name)]
         os.environ.update(TRAINFS_KEY=str(self.key("admin")), TRAINFS_KEY_DIR=str(self.dir / "no-keys"))
-        self.minicluster("up", "--auth", "--queued-renames", "--racks", RACKS, "--ost-term", OST_LEASE_SECONDS)
+        trash = "--trash", self.plan.trash, "--trash-min-age", 0
+        self.minicluster("up", "--auth", "--queued-renames", *trash, "--racks", RACKS, "--ost-term", OST_LEASE_SECONDS)
         self.running |= {*self.servers, MANAGER}
 
     def _plan_servers(self):

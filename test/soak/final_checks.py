@@ -153,6 +153,7 @@ def fsck_is_clean(run):
 
 
 def no_object_leaks(run):
+    """All files go through the trash, and expire."""
     for path in (run.dir / FRESH_MOUNT).iterdir():
         if (path / ".snapshots").exists():
             names = [each["name"] for each in json.loads(execute("tfs", "snapshot", "list", "--json", path))]
@@ -161,6 +162,7 @@ def no_object_leaks(run):
         if (path / ".snapshots").exists():  # tfs backup keeps its working directory there.
             shutil.rmtree(path / ".snapshots")
         shutil.rmtree(path)
+    run.cluster.tfs("set_param", "trash=1s")
 
     def problem():
         left = [f"{path.parents[3].name}/{path.name}" for path in run.cluster.objects()]

@@ -13,6 +13,7 @@ from . import (  # noqa: F401 (kinds)
     snapshot_actions,
     store_faults,
     streaming_actions,
+    trash_actions,
     worker_actions,
 )
 from .actions import Action, Bench, MigrateToPool
@@ -29,6 +30,7 @@ KINDS = {kind.name: kind for family in FAMILIES.values() for kind in family.kind
 MOUNTS_MIN = 3
 COVERING_SEEDS = 20
 MDT_COUNTS = 1, 2, 2  # A single MDT takes its own paths through the MDS.
+TRASH_TIMES = "20s", "24h"  # Entries expire all the time, or only to free space.
 
 
 def allowed_kinds(options):
@@ -54,6 +56,7 @@ class Plan:
     def __init__(self, seed, options):
         self.seed, self.seconds = seed, options.seconds
         self.osts, self.mdss = options.osts, options.mds
+        self.trash = self.random("trash").choice(TRASH_TIMES)
         allowed = allowed_kinds(options)
         plain = [kind for kind in allowed if "bucket" not in kind.needs]
         if seed % 2 and options.forced <= set(plain):  # Odd seeds do not pay for an S3 server.
@@ -106,4 +109,4 @@ class Plan:
 
     def __str__(self):
         names = (kind.name for family in (Client, Action, Fault) for kind in self.enabled(family))
-        return " ".join((f"mdts={self.mdts}", *names))
+        return " ".join((f"mdts={self.mdts}", f"trash={self.trash}", *names))

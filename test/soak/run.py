@@ -26,6 +26,7 @@ from .clients import JOB_MOUNT, RIVAL_MOUNT, Client, Mount
 from .cluster import RACKS, Cluster
 from .faults import Fault
 from .private_actions import PrivateAction
+from .trash_actions import TrashAction
 from .trees import Dataset, Tree
 from .worker import Worker
 
@@ -212,7 +213,7 @@ class Run:
         self.call_workers("pause", -1)
         self.say("the load begins")
         self.load_ends = time.monotonic() + self.plan.seconds
-        families = FileAction, ClusterAction, PrivateAction, Transfer, Refresh, Reconfiguration
+        families = FileAction, ClusterAction, PrivateAction, TrashAction, Transfer, Refresh, Reconfiguration
         threads = [self._spawn(self._act, family) for family in families]
         self._inject_faults()
         for thread in threads:

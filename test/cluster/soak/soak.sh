@@ -11,13 +11,15 @@ seeded
 soak() { "$ROOT/tools/soak" --build "$build" --dir "$WORK" --seed "$seed" "$@"; }
 
 if [ "$TRAINFS_FORM" = short ] && [ -z "${TRAINFS_SANITIZER:-}" ]; then
-  soak --seconds 6 --mdts 2 --osts 3 --without actions,faults,scan --with clients,snapshot,migrate,kill-migration,kill-oss
+  soak --seconds 6 --mdts 2 --osts 3 --without actions,faults,scan \
+    --with clients,snapshot,restore-tree,migrate,kill-migration,kill-oss
   exit
 fi
 losetup --find >/dev/null || skip "this machine has no loop devices"
 need_program restic restic
 if [ -n "${TRAINFS_SANITIZER:-}" ]; then
-  soak --seconds 300 --mdts 2 --without migrate-to-pool --with clients,snapshot,restore,migrate,kill-oss,kill-mds,dead-disk,rot-and-crash
+  soak --seconds 300 --mdts 2 --without migrate-to-pool \
+    --with clients,snapshot,restore,restore-during-empty,migrate,kill-oss,kill-mds,dead-disk,rot-and-crash
 else
   soak --seeds 2
 fi
