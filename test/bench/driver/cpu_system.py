@@ -12,7 +12,7 @@ from typing import TextIO
 from commands import MINICLUSTER, ROOT, BenchError, output, program, run
 from rows import CHECKPOINTS, CPU
 from site_systems import SITE_SHAPE
-from systems import Replicated, cpu_clock, write_behind_options
+from systems import Replicated, cpu_clock, trash_options, write_behind_options
 
 temporary_group = runpy.run_path(str(ROOT / "tools/dev/runner/cgroups.py"))["temporary_group"]
 
@@ -29,7 +29,8 @@ class TimedCluster(Replicated):
             self.environment["TRAINFS_BUILD"] = build
 
     def command(self, verb: str) -> list[str]:
-        up = [*SITE_SHAPE, *write_behind_options(self.build), "--mount", self.mount, "-o", "nolocal_reads"]
+        shape = [*SITE_SHAPE, *trash_options(self.build), *write_behind_options(self.build)]
+        up = [*shape, "--mount", self.mount, "-o", "nolocal_reads"]
         return [MINICLUSTER, verb, self.state, *{"up": up, "remount": [self.mount]}.get(verb, [])]
 
     def tfs(self, *words: str) -> list[str]:

@@ -26,7 +26,7 @@ With --site, the systems store three copies, and each client is in a network nam
 the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs`,
 `training`, and snapshot_epoch_again for trainfs and local. The default is --results bench-site.json.
 
-trainfs      3 MDSs, 3 OSTs in 3 racks, keys, write-behind and queued renames, with -o nolocal_reads
+trainfs      3 MDSs, 3 OSTs in 3 racks, keys, the trash, write-behind and queued renames, with -o nolocal_reads
 trainfs-sync the same without write-behind and queued renames
 trainfs-2ms  trainfs at a round-trip time of 2 ms; only write_8k_fsync and read_1m_cold are measured
 glusterfs, moosefs, cephfs

@@ -13,7 +13,7 @@ from typing import TextIO
 from commands import MINICLUSTER, BenchError, output, program, run
 from link import Link
 from rows import AT_SITE, DISTANCE, EVERYDAY, SNAPSHOT_EPOCH, TRAINING
-from systems import Local, Replicated, write_behind_options
+from systems import Local, Replicated, trash_options, write_behind_options
 
 DROP_CACHES = "sync && echo 1 >/proc/sys/vm/drop_caches"
 SITE_SHAPE = ("--mds", "3", "--osts", "3", "--racks", "3", "--auth", "--manager", "--default-layout", "progressive")
@@ -78,7 +78,7 @@ class SiteTrainfs(SitePeer):
         """`build` has the programs, if they are not those of this checkout."""
         super().__init__(name, directory, site)
         self.build = build
-        self.shape = [*SITE_SHAPE, *(write_behind_options(build) if write_behind else [])]
+        self.shape = [*SITE_SHAPE, *trash_options(build), *(write_behind_options(build) if write_behind else [])]
         self.options = ",".join(filter(None, ["nolocal_reads", options]))
         if build:
             self.environment["TRAINFS_BUILD"] = build

@@ -26,6 +26,11 @@ def write_behind_options(build: str) -> list[str]:
     return [option for option in ("--write-behind", "--queued-renames") if option in usage]
 
 
+def trash_options(build: str) -> list[str]:
+    """Returns the options with which the quickstart turns the trash on, if the build has one."""
+    return ["--trash", "24h"] if "--trash" in output(program("mkfs.trainfs", build), "--help") else []
+
+
 class System:
     """A peer, run by its script in test/bench/peers. All its files are in `directory`."""
 
