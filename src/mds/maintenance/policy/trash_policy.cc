@@ -98,7 +98,7 @@ bool TrashPolicy::refresh(const Entry& entry) {
   const auto now = parts_.timer.now();
   Answer& answer = answers_[entry];
   const bool isUnknown =
-      !answer.bypasses || (*answer.bypasses && now - answer.askedAt > kBypassValidFor);
+      !answer.bypasses || (!answer.hasFailed && now - answer.askedAt > kBypassValidFor);
   if (!answer.askingSince && (!answer.bypasses || now - answer.askedAt > kBypassAskedAgainAfter)) {
     answer.askingSince = now;
     parts_.tasks.add(ask(entry));
@@ -108,14 +108,15 @@ bool TrashPolicy::refresh(const Entry& entry) {
 
 kj::Promise<void> TrashPolicy::ask(Entry entry) {
   const auto askedAt = parts_.timer.now();
-  bool bypasses = false;
+  bool bypasses = false, hasFailed = false;
   try {
     bypasses = co_await peers_(entry.first.birthMdt()).bypassesTrash(entry.first, entry.second);
   } catch (const kj::Exception& exception) {
     spdlog::debug("cannot ask whether directory {:#x} bypasses the trash: {}", entry.first.value,
                   words(exception));
+    hasFailed = true;
   }
-  answers_[entry] = {.bypasses = bypasses, .askedAt = askedAt};
+  answers_[entry] = {.bypasses = bypasses, .hasFailed = hasFailed, .askedAt = askedAt};
   answered_.notify();
 }
 

@@ -47,6 +47,7 @@ class TrashPolicy {
   };
   struct Answer {
     std::optional<bool> bypasses;
+    bool hasFailed = false;
     kj::TimePoint askedAt = kj::origin<kj::TimePoint>();
     std::optional<kj::TimePoint> askingSince;
   };

@@ -1152,10 +1152,12 @@ struct Trashing {
   uint64_t keyId = 0;
   std::string node;
 
-  // The same for one change or action.
+  // The same for one change or action. Its time keeps their order, and may exceed a second's
+  // nanoseconds.
   Trashing of(size_t index) const {
     if (index >= removals.size() || removals[index] == 0) return {};
-    return {{removals[index]}, time, minAgeSeconds, keyId, node};
+    const Time own{time.seconds, time.nanoseconds + static_cast<uint32_t>(index)};
+    return {{removals[index]}, own, minAgeSeconds, keyId, node};
   }
   static void fields(auto& codec, auto& part) {
     codec(part.removals, part.time, part.minAgeSeconds, part.keyId, part.node);
