@@ -36,7 +36,7 @@ else:
 }
 
 # entries PATH [OPTION...]: prints the sorted paths of the entries in the trash, on one line.
-entries() { read_trash 'print(*sorted(relative(json.loads(line)["path"]) for line in output.splitlines()))' list --entries "$@"; }
+entries() { read_trash 'print(*sorted(relative(json.loads(line)["path"]) for line in output.splitlines() if line))' list --entries "$@"; }
 
 # removals "KEY..." PATH [OPTION...]: prints a line with those values for each removal, with the newest last.
 removals() {
