@@ -47,6 +47,7 @@ echo "-- a part of a tree was too new"
 keep_any_age() { set_param trash-min-age=0; }
 remove_in_two_parts keep_any_age
 expect "1 1 2 incomplete:top/tree/sub" outcome restore "$tree"
+expect "1 0 0 incomplete:top/tree/sub" outcome restore "$tree"
 expect second ls "$tree/sub"
 
 echo "-- a part of a tree has expired"

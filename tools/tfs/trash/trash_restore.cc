@@ -39,15 +39,14 @@ class TrashRestore {
     if (to.empty() && chosen->path.starts_with(request_.path)) request_.path = chosen->path;
     const std::string target = place_.absolute(to.empty() ? request_.path : to);
     const bool isBack = entriesIn(chosen->counts) == 0 && isExistingPath(target);
-    // With a selection, the walk may still have to set the times of restored directories.
-    const bool walks = !options_.isDryRun && !(isBack && takesLatest());
     TrashRequest restoring = request_;
     restoring.to = to;
-    const auto outcome = walks ? changeTrash(place_, TrashVerb::kRestore, restoring)
-                               : TrashOutcome{chosen->counts, TrashNotices(), Failure()};
+    // A tree that is back may lack parts, and the report of the first restore may have been lost.
+    const auto outcome = options_.isDryRun ? TrashOutcome{chosen->counts, TrashNotices(), Failure()}
+                                           : changeTrash(place_, TrashVerb::kRestore, restoring);
     const bool isSilent =
         entriesIn(outcome.done) == 0 && outcome.notices.count() == 0 && !outcome.failure;
-    if (isSilent && !isBack && !hasLostOnlyReplies(*chosen)) failForNothing();
+    if (isSilent && !isBack && !hasLostOnlyReplies(*chosen, target)) failForNothing();
     report(target, outcome, isSilent && isBack);
     if (outcome.failure) throw Failure(outcome.failure.code, outcome.failure.message);
     if (!options_.json) mentionOthers();
@@ -90,8 +89,10 @@ class TrashRestore {
     return chosen;
   }
 
-  // A failover can lose the reply to the only step that has restored something.
-  bool hasLostOnlyReplies(const TrashLine& chosen) const {
+  // A failover can lose the reply to the only step that has restored something. Entries also leave
+  // the trash when they expire, but then nothing is at the target.
+  bool hasLostOnlyReplies(const TrashLine& chosen, const std::string& target) const {
+    if (!isExistingPath(target)) return false;
     const auto left = sumUpTrash(place_, request_);
     return (left ? entriesIn(left->counts) : 0) < entriesIn(chosen.counts);
   }
