@@ -376,7 +376,10 @@ void OstRelief::answer(const Round& round) {
     if (!ost || !round.refusing.contains(*ost)) continue;  // the chain is changing
     Pressure& pressure = pressures_[*ost];
     const uint64_t keptBytes = parts_.osts.find(*ost)->trash.bytes;
-    if (keptBytes < std::exchange(pressure.keptBytes, keptBytes)) pressure.shrankAt = now;
+    // If the OST has space and refuses writes anyway, steady expiry must not hold them for ever.
+    if (keptBytes < std::exchange(pressure.keptBytes, keptBytes) &&
+        needOfOst(parts_.osts.find(*ost)->reported, /*isRefusing=*/true).amount != 0)
+      pressure.shrankAt = now;
     const bool mayFree =
         holding.contains(*ost) || round.freed.contains(*ost) || pressure.settlesAt > now;
     if (!mayFree) refusals.since = now;
