@@ -5,7 +5,10 @@
 #include <algorithm>
 
 #include "mds/replica/net/wire.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
+#include "trainfs/protocol/cluster_config.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::mds {
@@ -14,12 +17,18 @@ namespace {
 
 constexpr size_t kCorruptObjectsListedMax = 16, kListedObjectIdBytes = 16;
 
-// False if a corrupt record hides the answer.
-bool isScrubbedObjectInTrash(Store& store, const std::string& id) {
-  bool isKept = false;
-  (void)kj::runCatchingExceptions(
-      [&] { isKept = isOnlyInTrash(*store.snapshot(), decodeObjectId(bytes(id).begin())); });
-  return isKept;
+// The OST reports an object until its next scrub, so also after the trash has purged it. False if a
+// corrupt record hides the answer.
+bool isScrubbedObjectRemoved(Store& store, const std::string& id, bool isTrashOn) {
+  const ObjectId object = decodeObjectId(bytes(id).begin());
+  bool isRemoved = false;
+  (void)kj::runCatchingExceptions([&] {
+    const auto view = store.snapshot();
+    isRemoved = isTrashOn
+                    ? object.inode.birthMdt() == mdtIndex(*view) && !fileOfObject(*view, object)
+                    : isOnlyInTrash(*view, object);
+  });
+  return isRemoved;
 }
 
 }  // namespace
@@ -84,9 +93,11 @@ void OstProgress::encodeScrub(uint32_t ost, rpc::OstReplication::Builder out) co
   const auto found = scrubs_.find(ost);
   if (found == scrubs_.end()) return;
   Scrub scrub = found->second;
-  const uint64_t kept = std::erase_if(
-      scrub.corruptObjects, [this](const auto& id) { return isScrubbedObjectInTrash(store_, id); });
-  scrub.corrupt -= std::min(scrub.corrupt, kept);
+  const bool isTrashOn = osts_.config().valueOf(kTrash, 0) != 0;
+  const uint64_t removed = std::erase_if(scrub.corruptObjects, [&](const auto& id) {
+    return isScrubbedObjectRemoved(store_, id, isTrashOn);
+  });
+  scrub.corrupt -= std::min(scrub.corrupt, removed);
   auto status = out.initScrub();
   status.setRunning(scrub.running);
   status.setStartedSeconds(scrub.startedSeconds);
