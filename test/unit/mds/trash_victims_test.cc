@@ -71,7 +71,7 @@ TEST_CASE("an OST keeps a fifth free, and a large one less") {
   };
   CHECK(need(500 * kMiB, 100 * kMiB) == 0);
   CHECK(need(500 * kMiB, 70 * kMiB) == 30 * kMiB);
-  CHECK(need(16'000 * kGiB, 200 * kGiB) == 64 * kGiB);
+  CHECK(need(16'000 * kGiB, 100 * kGiB) == 76 * kGiB);
   CHECK(need(40 * kMiB, 8 * kMiB) == 0);
   CHECK(need(40 * kMiB, 8 * kMiB, true) == 10 * kMiB);
   CHECK(need(0, 0, true) == 0);

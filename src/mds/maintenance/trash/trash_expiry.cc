@@ -15,6 +15,8 @@ namespace {
 constexpr uint64_t kExpiryLagMaxNs = 60 * uint64_t{kNanosecondsPerSecond};
 constexpr kj::Duration kExpiryPauseMax = 100 * kj::MILLISECONDS;
 constexpr size_t kLateExpiryCommands = 4;  // at once
+// MDT0 may have turned the trash on, and have sent a record here, before this MDT learns of that.
+constexpr kj::Duration kConfigLagMax = 3 * kj::SECONDS;
 
 }  // namespace
 
@@ -35,6 +37,8 @@ kj::Promise<void> TrashExpiry::run() {
     co_await figures_.counted();
     const auto census = figures_.census();
     if (!census->hasRecords) continue;
+    if (expiryNs() == UINT64_MAX && parts_.mdts.others().contains(0))
+      co_await parts_.timer.afterDelay(kConfigLagMax);
     const uint64_t beforeNs = expiryNs();
     for (const auto& [uid, user] : census->users)
       if (user.oldestNs != 0 && user.oldestNs < beforeNs)

@@ -11,7 +11,7 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr uint64_t kOstMarginBytesMax = 256 * kGiB;  // above the reserve
+constexpr uint64_t kOstMarginBaseBytes = 16 * kGiB;  // twice the largest reserve
 constexpr uint64_t kOstMarginInodesMax = 262'144;
 constexpr uint64_t kMdtMarginBytesMax = 16 * kGiB;
 // More than a full store needs before it accepts everything again, with the default reserve.
@@ -32,7 +32,7 @@ struct HoldingUser {
 
 OstNeed needOfOst(const Space& space, bool isRefusing) {
   const uint64_t reserve = spillReserveBytes(space.totalBytes);
-  uint64_t margin = std::min(space.totalBytes / 5, reserve + kOstMarginBytesMax);
+  uint64_t margin = std::min(space.totalBytes / 5, kOstMarginBaseBytes + (space.totalBytes / 100));
   // The margin of a tiny OST can be smaller than one write.
   if (isRefusing)
     margin = std::max(
