@@ -125,6 +125,21 @@ echo "-- a shell whose working directory is gone"
   touch new
 )
 
+echo "-- a directory that was removed twice, a symlink to it, and one that was restriped"
+mkdir "$near/twice" && echo old >"$near/twice/file" && rm -r "$near/twice"
+mkdir "$near/twice" && rmdir "$near/twice"
+"$tfs" trash restore --all "$near/twice"
+expect old cat "$near/twice/file"
+ln -s twice "$near/to-twice"
+rm "$near/twice/file"
+expect "0 1 0" outcome restore "$near/to-twice/"
+"$tfs" mkdir -c 2 "$near/narrowed"
+touch "$near"/narrowed/{1..20}
+rm "$near"/narrowed/*
+"$tfs" migrate -m 0 -c 1 "$near/narrowed"
+expect "0 20 0" outcome restore "$near/narrowed"
+fsck_is_clean
+
 echo "-- open files"
 echo first >"$near/log"
 exec 7<"$tree/sub/data" 8>>"$near/log"

@@ -29,7 +29,7 @@ for limit in "-u 2001 -I 550" "-p 7 -B 1M"; do
   expect_soon 1 used_inodes "$kind $id"
   # shellcheck disable=SC2086 # several words
   "$tfs" setquota $limit "$mnt"
-  refused 122 "quota exceeded.*same command again" user_tfs trash restore "$tree"
+  refused 122 "quota exceeded.*same command again.*with --id" user_tfs trash restore "$tree"
   read -r inodes bytes <<<"$(used "$kind $id")"
   if [ "$kind" = -u ]; then ((inodes <= 550)); else ((bytes <= 1 << 20)); fi || fail "$inodes inodes and $bytes bytes exceed $limit"
   "$tfs" setquota "$kind" "$id" -I 0 -B 0 "$mnt"

@@ -113,6 +113,7 @@ std::string resolveRemovedPath(const std::string& path) {
   if (path.empty()) throw Failure(ENOENT, "the path is empty");
   std::deque<std::string> names;
   prependPathNames(names, path);
+  if (path.ends_with('/')) names.emplace_back(".");  // as in other commands, it follows a symlink
   if (!path.starts_with('/')) prependPathNames(names, lastWorkingDirectory());
   std::filesystem::path resolved = "/";
   for (int symlinks = 0; !names.empty();) {

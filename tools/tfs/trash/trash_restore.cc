@@ -47,14 +47,25 @@ class TrashRestore {
     const bool isSilent =
         entriesIn(outcome.done) == 0 && outcome.notices.count() == 0 && !outcome.failure;
     if (isSilent && !isBack && !hasLostOnlyReplies(*chosen, target)) failForNothing();
+    // One removal can have several versions of a name.
+    if (!outcome.failure && outcome.notices.count() == 0 &&
+        entriesIn(outcome.done) < entriesIn(chosen->counts))
+      if (const auto left = sumUpTrash(place_, request_)) otherEntries_ += entriesIn(left->counts);
     report(target, outcome, isSilent && isBack);
-    if (outcome.failure) throw Failure(outcome.failure.code, outcome.failure.message);
+    if (outcome.failure) throw Failure(outcome.failure.code, outcome.failure.message + idHint());
     if (!options_.json) mentionOthers();
     return outcome.notices.count() == 0 ? 0 : kExitTrashIncomplete;
   }
 
  private:
   bool takesLatest() const { return !options_.id && !options_.hasSince && !options_.all; }
+
+  // To make room, the user may remove something else below the path.
+  std::string idHint() const {
+    if (!takesLatest()) return {};
+    return " (with --id " + formatRemovalId(request_.filter.removal) +
+           ", or it takes a later removal)";
+  }
 
   // Sets `request_` and `otherEntries_`, and returns the selected entries in one line.
   std::optional<TrashLine> choose() {

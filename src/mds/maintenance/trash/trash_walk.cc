@@ -11,6 +11,7 @@
 #include "mds/state/model/trash_keys.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/former_stripes.h"
 #include "mds/state/namespace/trash/removed_names.h"
 #include "protocol/permissions.h"
 #include "striping/directory_stripes.h"
@@ -25,6 +26,21 @@ constexpr uint16_t kAfterAllMdts = UINT16_MAX;
 
 std::string joinTrashPath(const std::string& directory, const std::string& name) {
   return directory.empty() ? name : directory + "/" + name;
+}
+
+// The time of the last version of the name before an older directory. A restore of several removals
+// merges such directories.
+uint64_t skipOlderFiles(const View& view, const RemovedNameId& id) {
+  uint64_t last = id.timeNs;
+  view.scan(removedNameKey(id) + '\0', removedNamesPrefix(id.directory, id.name),
+            [&](std::string_view key, std::string_view value) {
+              const auto older = parseRemovedNameKey(key);
+              const auto name = decodeRemovedName(value);
+              if (name && name->type == DT_DIR) return false;
+              if (older) last = older->timeNs;
+              return true;
+            });
+  return last;
 }
 
 }  // namespace
@@ -92,7 +108,10 @@ bool TrashWalk::walkDirectory(Level& level) {
 }
 
 bool TrashWalk::walkStripes(Level& level, const RestoreSource& source) {
-  for (const uint16_t mdt : trashMdtsOf(source.record)) {
+  auto mdts = trashMdtsOf(source.record);
+  for (const uint16_t mdt : formerMdtsOf(view_, level.frame.directory)) mdts.push_back(mdt);
+  std::ranges::sort(mdts);
+  for (const uint16_t mdt : mdts) {
     if (mdt < at(level).mdt) continue;
     if (mdt > at(level).mdt) moveTo(level, {.mdt = mdt, .phase = TrashPosition::kStarting});
     if (at(level).phase == TrashPosition::kDone) continue;
@@ -209,7 +228,8 @@ bool TrashWalk::walkRemoved(Level& level) {
     const uint64_t sizeBytes = removed.name.sizeBytes;
     cost_ += 1 + (sizeBytes <= kMdtBytesMax ? sizeBytes / (4 * kKiB) : 0);
     finishEntry(level, TrashPosition::kAfter);
-    if (removed.isSelected && takesOnlyLatest()) at(level).number = 0;
+    if (removed.isSelected && takesOnlyLatest())
+      at(level).number = request_.filter.removal != 0 ? 0 : skipOlderFiles(view_, removed.id);
   }
 }
 

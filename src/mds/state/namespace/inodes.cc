@@ -12,6 +12,7 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/tiered_table.h"
+#include "mds/state/namespace/trash/former_stripes.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
@@ -37,6 +38,7 @@ void destroy(Txn& txn, const InodeRecord& record, Time now) {
   if (record.isRegular()) eraseFromTable(txn, kFileHeatTable, inode);
   eraseAccessTime(txn, record.attributes);
   txn.erase(inodeKey(inode));
+  if (record.isDirectory()) eraseFormerMdtsIfGone(txn, inode);
   charge(txn, &record.attributes, nullptr, now);
 }
 

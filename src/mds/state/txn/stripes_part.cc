@@ -9,6 +9,7 @@
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/former_stripes.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/directory_stripes.h"
 
@@ -100,6 +101,7 @@ void change(const StripesPart& part, Txn& txn) {
   if (role.gains) record->attributes.links += directories;
   if (role.loses) record->attributes.links -= directories;
   striping::addChanges(record->attributes, part.mtime, part.ctime);
+  if (part.first < part.end) noteFormerMdts(txn, role.directory, part.before, part.after);
   record->stripes = part.after;
   putInode(txn, *record);
 }

@@ -10,6 +10,7 @@
 #include "mds/state/model/trash_keys.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/trash/former_stripes.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "trainfs/protocol/acl_names.h"
 
@@ -143,6 +144,7 @@ void dropReference(Txn& txn, InodeId inode, bool destroys) {
     return releaseKept(txn, inode, *before, &after);
   }
   releaseKept(txn, inode, *before, nullptr);
+  eraseFormerMdtsIfGone(txn, inode);
   if (const auto closing = findClosing(txn, inode))
     replaceRemovedName(txn, closing->id, &closing->record, nullptr);
 }

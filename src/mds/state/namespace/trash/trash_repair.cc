@@ -9,6 +9,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/paged_scan.h"
+#include "mds/state/namespace/trash/former_stripes.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "mds/state/namespace/trash/removed_names.h"
 #include "striping/layout_record.h"
@@ -193,7 +194,7 @@ std::string problemOfTrashRecord(const View& view, std::string_view key, std::st
     if (areNotesOfDirectory(view, *inode, value)) return {};
     return trashProblem("notes on removals are corrupt or belong to no directory", *inode);
   }
-  if (isIntactUsage(key, value)) return {};
+  if (isIntactUsage(key, value) || isFormerStripeKey(view, key)) return {};
   return "corrupt record of the trash: bytes " + std::to_string(value.size());
 }
 
