@@ -12,7 +12,7 @@ printf 'source = "%s"\n[destination.nas]\npath = "%s"\n' "$mnt" "$PWD/nas" >back
 
 # These work on this node alone, or on files. The mount then waits for the leader, as it does for any program.
 need_no_leader=(client features getname help mkdir setdirstripe getdirstripe migrate mirror locate path2fid fid2path
-  data_version pack unpack index warmup ladvise cache clone snapshot rm project heat_get bench
+  data_version pack unpack index warmup ladvise cache clone snapshot rm project trash heat_get bench
   hsm_state hsm_restore hsm_release hsm_archive)
 
 declare -A running

@@ -75,6 +75,7 @@ set_arguments() {
     profile) arguments=(--fs "$mnt" -- true) ;;
     qos) "$tfs" qos set --job nobody --ops 1000 "$mnt" && arguments=(list "$mnt") ;;
     snapshot) mkdir "$mnt/kept" && arguments=(create "$mnt/kept" one) ;;
+    trash) arguments=(list "$strange") ;;
     *) fail "what are arguments of tfs $1?" ;;
   esac
 }

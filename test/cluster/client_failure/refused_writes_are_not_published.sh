@@ -25,7 +25,8 @@ fails_once() {
   fails_with "Input/output error" rename "$1"
   rename "$1"
 }
-fill_ost() { mount -o "remount,nr_inodes=$(df --output=iused "$cluster/ost0" | tail -1 | tr -d ' ')" "$cluster/ost0"; }
+limit_inodes() { mount -o "remount,nr_inodes=$(df --output=iused "$cluster/ost0" | tail -1 | tr -d ' ')" "$cluster/ost0"; }
+fill_ost() { until_true 60 limit_inodes; } # The remount fails if a buffered write has just created an object.
 free_ost() { mount -o remount,nr_inodes=10000 "$cluster/ost0"; }
 # The first writes get a space grant. Then the shell's write is buffered, and the shell does not check its close.
 try_to_lose_write() { # DIRECTORY

@@ -81,7 +81,7 @@ struct History : TrashFixture {
   void drop(Operation op, const Place& place, InodeId inode) {
     --files.at(inode).names;
     if (random.chance(15)) {
-      REQUIRE(error(std::move(op)) == 0);
+      REQUIRE(error(op) == 0);
       return;
     }
     removed.emplace_back(keep(std::move(op), place.first, place.second), inode);
