@@ -48,6 +48,15 @@ void ResizeView::noteSet(const SetAttrOp& op, uint64_t settings, LossLedger& led
   if ((op.mask & kSetSize) && op.sizeBytes == 0 && !ledger.isEmpty()) ledger.noteEmptied(inode_.id);
 }
 
+// No report would return it: the truncation has replaced the unreported writes.
+void ResizeView::returnGrant(uint64_t sizeBytes, QuotaRooms& rooms) {
+  const MutexLock lock(inode_.mutex);
+  QuotaRooms::Taken freed = inode_.taken;
+  inode_.taken.bytes = std::min(freed.bytes, roundUpToAllocation(sizeBytes));
+  freed.bytes -= inode_.taken.bytes;
+  rooms.drop(freed);
+}
+
 void ResizeView::planCut(SetAttrOp& op, const Coherence& coherence) {
   const MutexLock lock(inode_.mutex);
   uint64_t present = inode_.present().sizeBytes;

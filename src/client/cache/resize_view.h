@@ -25,6 +25,8 @@ class ResizeView : InodeView {
   void noteSettled();
   // The MDS has set the size or the mtime. `settings` is from its reply.
   void noteSet(const SetAttrOp& op, uint64_t settings, LossLedger& ledger);
+  // The file was truncated to `sizeBytes`. Returns the quota grant that it can no longer be using.
+  void returnGrant(uint64_t sizeBytes, QuotaRooms& rooms);
   // Sets `op.keepBytes`, and kCutObjects if objects must be truncated.
   void planCut(SetAttrOp& op, const Coherence& coherence);
   // False: the file already has that size or more.

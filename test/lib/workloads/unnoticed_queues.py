@@ -26,6 +26,10 @@ def replace_under_quota(home, user):
                 shard.unlink()
             file.write(bytes(4 * MIB))
             file.truncate(0)
+    with open("emptied", "wb") as file:
+        file.write(bytes(4 * MIB))
+        file.truncate(0)  # This frees the quota although the file stays open.
+        Path("new").write_bytes(bytes(4 * MIB))
 
 
 def touch_after_write(top):

@@ -86,6 +86,7 @@ void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identi
           ResizeView(*inode).noteSet(op, outcome->node->attributes.settings,
                                      io_.inodes.lossLedger());
         }
+        if (op.mask & kSetSize) ResizeView(*inode).returnGrant(op.sizeBytes, reports_.rooms());
         if (op.mask & (kSetAtime | kSetAtimeNow)) ReadView(*inode).forgetAccessTime();
         answer(io_.inodes.takeChange(*inode, *outcome->node, askedAt));
       });
