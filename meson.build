@@ -33,6 +33,7 @@ needed = {
   'lmdb': '>= 0.9.24',
   'openssl': '>= 3.0',
   'libxxhash': '>= 0.8.1',
+  'libisal': '>= 2.30',
   'spdlog': '>= 1.10',
   'CLI11': '>= 2.1',
   'tomlplusplus': '>= 3.3',

@@ -87,6 +87,7 @@ reserved_port = declare_dependency(link_with: reserved_port_lib, include_directo
 subdir('auth')
 subdir('mounting')
 subdir('striping')
+subdir('parity')
 subdir('tiering')
 subdir('activity')
 subdir('backup_formats')

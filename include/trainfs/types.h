@@ -83,11 +83,52 @@ inline constexpr uint32_t kSingleOstChains = 65536;
 // The ID of a replicated chain (protocol/chain.h) is its number of copies (8 bits) . a counter (24).
 inline constexpr uint32_t kCopiesMax = 3;
 inline constexpr uint32_t kChainsPerCopies = 1u << 24;
+
+// An erasure code: any `data` of an object's `data + parity` fragments give its bytes.
+struct ParityCode {
+  uint8_t data = 0, parity = 0;  // both 0: none
+  constexpr explicit operator bool() const { return data != 0 || parity != 0; }
+  constexpr bool isValid() const { return data >= 2 && data <= 15 && parity >= 1 && parity <= 7; }
+  constexpr uint32_t fragments() const { return uint32_t{data} + parity; }
+  friend auto operator<=>(const ParityCode&, const ParityCode&) = default;
+};
+inline constexpr uint32_t kFragmentsMax = 22;
+
+// The ID of a parity group is a 1 (1 bit) . data fragments (4) . parity fragments (3) . a counter (24).
+constexpr bool isParityGroup(ChainId chain) {
+  return chain.value >> 31 != 0;
+}
+// None unless the chain is a parity group.
+constexpr ParityCode codeOf(ChainId chain) {
+  if (!isParityGroup(chain)) return {};
+  return {static_cast<uint8_t>(chain.value >> 27 & 15), static_cast<uint8_t>(chain.value >> 24 & 7)};
+}
+constexpr ChainId parityGroup(ParityCode code, uint32_t number) {
+  return {1u << 31 | uint32_t{code.data} << 27 | uint32_t{code.parity} << 24 | number};
+}
+
+// The chain is a row of the chain table. This is also true of a parity group.
 constexpr bool isReplicated(ChainId chain) {
   return chain.value >= kSingleOstChains;
 }
+// For a parity group: the number of copies that it is at least as safe as, up to kCopiesMax. This
+// says nothing about space or members; see storedBytes() and membersOf().
 constexpr uint32_t copiesOf(ChainId chain) {
+  if (isParityGroup(chain))
+    return codeOf(chain).parity < kCopiesMax ? codeOf(chain).parity + 1u : kCopiesMax;
   return isReplicated(chain) ? chain.value / kChainsPerCopies : 1;
+}
+// How many OSTs store each object of the chain.
+constexpr uint32_t membersOf(ChainId chain) {
+  return isParityGroup(chain) ? codeOf(chain).fragments() : copiesOf(chain);
+}
+// About what an object of `bytes` takes on each member, and on all of them.
+constexpr uint64_t bytesPerMember(ChainId chain, uint64_t bytes) {
+  const uint64_t parts = codeOf(chain).data > 1 ? codeOf(chain).data : 1;
+  return bytes / parts + (bytes % parts != 0 ? 1 : 0);
+}
+constexpr uint64_t storedBytes(ChainId chain, uint64_t bytes) {
+  return bytesPerMember(chain, bytes) * membersOf(chain);
 }
 constexpr ChainId replicatedChain(uint32_t copies, uint32_t number) {
   return {(copies * kChainsPerCopies) + number};
@@ -120,6 +161,8 @@ struct ObjectExtent {
   uint64_t objectOffsetBytes = 0;
   uint64_t lengthBytes = 0;
   uint64_t fileOffsetBytes = 0;
+  // Only on a parity group: the length of the whole object, which gives that of its fragments.
+  uint64_t encodedBytes = 0;
   friend bool operator==(const ObjectExtent&, const ObjectExtent&) = default;
 };
 
@@ -164,6 +207,14 @@ struct Layout {
   // The data is only in an S3 bucket. The components have no chains, and are the shape that a
   // restore gives the file. It is not shared.
   bool released = false;
+  // A setting: the manager encodes the file with this code once it is cold.
+  ParityCode parity;
+  // Set if the chains are parity groups. The layout of such a file is always shared, also without
+  // a second holder, so a client moves the file to `former` before it changes it.
+  ParityCode code;
+  uint64_t encodedBytes = 0;      // only if encoded: the file's size at that time
+  std::vector<Component> former;  // only if encoded: the shape with copies that the file had
+  bool isEncoded() const { return static_cast<bool>(code); }
   bool isShared() const { return sharing % 2 == 1; }  // then the objects never change
   InodeId objectInode(InodeId file) const { return source == kNoInode ? file : source; }
   friend bool operator==(const Layout&, const Layout&) = default;

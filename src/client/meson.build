@@ -7,7 +7,7 @@ client_data_lib = static_library('client_data',
   'base/write_buffers.cc',
   client_data_sources,
   dependencies: [base, auth, dependency('threads')])
-client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth])
+client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth, parity])
 
 client_options_dep = declare_dependency(dependencies: base,
   link_with: static_library('client_options', 'options/option_table.cc', dependencies: base))

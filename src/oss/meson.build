@@ -30,7 +30,7 @@ oss_peer_lib = static_library('oss_peer',
   'peer/peer_client.cc', 'peer/peer_frame.cc', 'peer/peer_link.cc', 'peer/peer_reader.cc', 'peer/peer_server.cc',
   include_directories: includes, dependencies: [base, auth])
 oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_peer_lib], include_directories: includes,
-  dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])
+  dependencies: [base, auth, parity, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
 oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',
   'control/session_checks.cc', 'control/chain_agent.cc', 'control/known_rows.cc', 'control/addresses.cc', 'control/disk_watch.cc',

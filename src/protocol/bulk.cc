@@ -9,6 +9,7 @@
 #include <bit>
 #include <cstring>
 
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs {
@@ -300,7 +301,7 @@ ServerTimes decodeTimes(uint32_t times) {
 
 uint32_t workerOf(const ObjectId& object, uint32_t workers) {
   if (workers <= 1) return 0;
-  auto bytes = encodeObjectId(object);
+  auto bytes = encodeObjectId(wholeObject(object));
   return static_cast<uint32_t>(XXH3_64bits(bytes.data(), bytes.size()) % workers);
 }
 

@@ -45,6 +45,9 @@ enum class MoveJobKind : uint32_t {
   kProbeDisk,         // has the OSS read the file without sending it, and returns the nanoseconds
   kEvictFromServers,  // drops all copies from the OSSs' page caches, and returns an Eviction
   kForgetDirectory,   // drops the cached entries of the file's directory, which must be private
+  // As kMove and kDryRun, with MoveRequest::encodeAs set to the `parity` of the layout.
+  kEncode,
+  kEncodeDryRun,
 };
 inline constexpr uint32_t kProbeMillisecondsMax = 60'000;
 

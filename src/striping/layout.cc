@@ -4,6 +4,8 @@
 #include <cassert>
 #include <set>
 
+#include "striping/encoding.h"
+
 namespace trainfs::striping {
 namespace {
 
@@ -78,7 +80,9 @@ std::string checkCopyCounts(const Component& component) {
   if (component.copies > kCopiesMax)
     return "the number of copies is not between 1 and " + std::to_string(kCopiesMax);
   for (ChainId chain : component.chains)
-    if (isReplicated(chain) && (copiesOf(chain) < 2 || copiesOf(chain) > kCopiesMax))
+    if (isParityGroup(chain)
+            ? !codeOf(chain).isValid()
+            : isReplicated(chain) && (copiesOf(chain) < 2 || copiesOf(chain) > kCopiesMax))
       return std::to_string(chain.value) + " is not the number of a chain";
   return {};
 }
@@ -157,6 +161,7 @@ std::string checkLayout(const Layout& layout) {
     if (!error.empty()) return "component " + std::to_string(i + 1) + ": " + error;
     expectedStart = component.endBytes;
   }
+  if (auto error = checkEncoding(layout); !error.empty()) return error;
   return layout.released ? checkReleased(layout) : "";
 }
 
@@ -172,8 +177,8 @@ std::optional<uint8_t> extensibleComponent(const Layout& layout) {
 }
 
 Layout shapeOf(const Layout& layout) {
-  Layout shape;
-  for (Component component : layout.components) {
+  Layout shape{.parity = layout.parity};
+  for (Component component : layout.isEncoded() ? layout.former : layout.components) {
     component.chains.clear();
     component.exists.clear();
     component.ostList.clear();
@@ -225,6 +230,9 @@ Split split(InodeId inode, const Layout& layout, FileRange range) {
     else
       result.holes.push_back({begin, end - begin});
   }
+  if (layout.isEncoded())
+    for (ObjectExtent& extent : result.extents)
+      extent.encodedBytes = encodedObjectBytes(layout, extent.object);
   return result;
 }
 
@@ -299,7 +307,8 @@ std::vector<ObjectExtent> objectRanges(InodeId inode, const Layout& layout, File
     uint64_t end = objectSize(layout, object.component, object.stripe, rangeEnd);
     if (begin == end) continue;
     ranges.push_back({object, chain, begin, end - begin,
-                      fileOffset(layout, object.component, object.stripe, begin)});
+                      fileOffset(layout, object.component, object.stripe, begin),
+                      encodedObjectBytes(layout, object)});
   }
   return ranges;
 }

@@ -29,7 +29,7 @@ std::string checkPoolName(const std::string& pool);
 
 // The layout without its chains and generation, as a target for a move. Components that were split
 // because an OST was full are joined again. Requests for particular OSTs are dropped. The result is
-// neither shared nor released.
+// neither shared nor released. For an encoded layout it is the former shape, which has copies.
 Layout shapeOf(const Layout& layout);
 
 // The component that can end early and continue on other OSTs: the last one with chains, unless the

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "striping/copies.h"
+#include "striping/encoding.h"
 #include "striping/layout.h"
 #include "trainfs/base/codec.h"
 
@@ -10,12 +11,13 @@ namespace trainfs::striping {
 namespace {
 
 constexpr uint8_t kVersionWithCopies = 2, kVersionWithSplits = 3, kVersionWithSharing = 4;
-constexpr uint8_t kVersionReleased = 5;
+constexpr uint8_t kVersionReleased = 5, kVersionWithParity = 6;
 constexpr uint8_t kHasChains = 1;
 constexpr uint8_t kHasExists = 2;
 
 // The lowest one that can hold the layout.
 uint8_t versionOf(const Layout& layout) {
+  if (usesParity(layout)) return kVersionWithParity;
   if (layout.released) return kVersionReleased;
   if (layout.sharing != 0) return kVersionWithSharing;
   const auto endsInStripe = [](const Component& component) {
@@ -83,16 +85,47 @@ void decodeComponent(Reader& reader, Component& component, bool withCopies) {
   if (flags & kHasExists) decodeExists(reader, component);
 }
 
+void encodeComponents(Writer& writer, const std::vector<Component>& components, bool withCopies) {
+  writer.put(static_cast<uint8_t>(components.size()));
+  for (const Component& component : components) encodeComponent(writer, component, withCopies);
+}
+
+void decodeComponents(Reader& reader, std::vector<Component>& components, bool withCopies) {
+  auto count = reader.get<uint8_t>();
+  if (count > kComponentsMax) return reader.fail();
+  for (uint8_t i = 0; i < count && reader.ok(); i++)
+    decodeComponent(reader, components.emplace_back(), withCopies);
+}
+
+void encodeParity(Writer& writer, const Layout& layout) {
+  writer.put(layout.parity.data).put(layout.parity.parity);
+  writer.put(layout.code.data).put(layout.code.parity);
+  if (!layout.isEncoded()) return;
+  writer.put(layout.encodedBytes);
+  encodeComponents(writer, layout.former, true);
+}
+
+void decodeParity(Reader& reader, Layout& layout) {
+  layout.parity = {reader.get<uint8_t>(), reader.get<uint8_t>()};
+  layout.code = {reader.get<uint8_t>(), reader.get<uint8_t>()};
+  if (!layout.isEncoded()) return;
+  layout.encodedBytes = reader.get<uint64_t>();
+  decodeComponents(reader, layout.former, true);
+}
+
 }  // namespace
 
 std::string encodeLayout(const Layout& layout) {
   Writer writer;
   const uint8_t version = versionOf(layout);
-  bool withCopies = version >= kVersionWithCopies;
-  writer.put(version).put(layout.generation);
-  if (version == kVersionWithSharing) writer.put(layout.sharing).put(layout.source.value);
-  writer.put(static_cast<uint8_t>(layout.components.size()));
-  for (const Component& component : layout.components) encodeComponent(writer, component, withCopies);
+  const bool withParity = version == kVersionWithParity;
+  writer.put(version);
+  if (withParity) writer.put(static_cast<uint8_t>(layout.released));
+  writer.put(layout.generation);
+  if (version == kVersionWithSharing || withParity)
+    writer.put(layout.sharing).put(layout.source.value);
+  if (withParity) encodeParity(writer, layout);
+  encodeComponents(writer, layout.components, version >= kVersionWithCopies);
   return writer.take();
 }
 
@@ -101,26 +134,30 @@ Result<Layout> decodeLayout(std::string_view bytes) {
   if (bytes.empty()) return layout;
   Reader reader(bytes);
   auto version = reader.get<uint8_t>();
-  bool withCopies = version >= kVersionWithCopies;
-  if (version < kLayoutRecordVersion || version > kVersionReleased) return Errno(EPROTO);
-  layout.released = version == kVersionReleased;
+  if (version < kLayoutRecordVersion || version > kVersionWithParity) return Errno(EPROTO);
+  const bool withParity = version == kVersionWithParity;
+  if (withParity && reader.get<uint8_t>() > 1) return Errno(EPROTO);
+  layout.released = isReleasedRecord(bytes);
   layout.generation = reader.get<uint32_t>();
-  if (version == kVersionWithSharing) {
+  if (version == kVersionWithSharing || withParity) {
     layout.sharing = reader.get<uint32_t>();
     layout.source.value = reader.get<uint64_t>();
     if (layout.source != kNoInode && !layout.isShared()) return Errno(EPROTO);
   }
-  auto count = reader.get<uint8_t>();
-  if (count > kComponentsMax) return Errno(EPROTO);
-  for (uint8_t i = 0; i < count && reader.ok(); i++)
-    decodeComponent(reader, layout.components.emplace_back(), withCopies);
+  if (withParity) decodeParity(reader, layout);
+  decodeComponents(reader, layout.components, version >= kVersionWithCopies);
   if (!reader.finished() || !checkLayout(layout).empty()) return Errno(EPROTO);
   if (versionOf(layout) != version) return Errno(EPROTO);  // each layout has one encoding
   return layout;
 }
 
 bool isReleasedRecord(std::string_view bytes) {
+  if (isParityRecord(bytes)) return bytes.size() > 1 && bytes[1] == 1;
   return !bytes.empty() && bytes.front() == kVersionReleased;
+}
+
+bool isParityRecord(std::string_view bytes) {
+  return !bytes.empty() && bytes.front() == kVersionWithParity;
 }
 
 }  // namespace trainfs::striping

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "striping/layout.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::striping {
 namespace {
@@ -130,9 +131,28 @@ Component complete(Line line, uint64_t endBefore, StateFields state) {
   return std::move(component);
 }
 
+// The lines "parity=4+2", "encoded=4+2" and "encoded_size=N". Nothing: the row is none of them.
+std::optional<std::string> parseParityRow(std::string_view row, Layout& layout) {
+  const auto key = cut(row, '=');
+  const std::string bad = "bad " + std::string(key) + " '" + std::string(row) + "'";
+  if (key == "encoded_size") return parseNumber(row, layout.encodedBytes) ? "" : bad;
+  if (key != "parity" && key != "encoded") return std::nullopt;
+  const auto code = parseCode(row);
+  if (!code) return bad + "; expected a code such as 4+2";
+  (key == "parity" ? layout.parity : layout.code) = *code;
+  return "";
+}
+
+// A file that is given the text of an encoded one is written with copies, and encoded later.
+void dropEncoding(Layout& layout) {
+  if (!layout.isEncoded()) return;
+  layout = {.components = std::move(layout.former),
+            .parity = layout.parity ? layout.parity : layout.code};
+}
+
 std::string parseInto(std::string_view text, StateFields state, Layout& layout) {
   constexpr std::string_view kGeneration = "generation=", kShared = "shared=";
-  constexpr std::string_view kReleased = "released=";
+  constexpr std::string_view kReleased = "released=", kFormer = "former ";
   if (text.size() > kLayoutTextBytesMax) return "the layout text is too long";
   bool first = true;
   while (!text.empty()) {
@@ -160,15 +180,24 @@ std::string parseInto(std::string_view text, StateFields state, Layout& layout) 
       continue;
     }
     if (row.find_first_not_of(' ') == row.npos) continue;
-    std::string place = "component " + std::to_string(layout.components.size() + 1) + ": ";
-    if (layout.components.size() == kComponentsMax) return place + "too many components";
+    if (auto error = layout.components.empty() ? parseParityRow(row, layout) : std::nullopt) {
+      if (!error->empty()) return *error;
+      continue;
+    }
+    const bool isFormer = row.starts_with(kFormer);
+    if (isFormer) row.remove_prefix(kFormer.size());
+    auto& components = isFormer ? layout.former : layout.components;
+    std::string place = "component " + std::to_string(components.size() + 1) + ": ";
+    if (components.size() == kComponentsMax) return place + "too many components";
     Line line;
     if (auto error = parseFields(row, line); !error.empty()) return place + error;
-    uint64_t endBefore = layout.components.empty() ? 0 : layout.components.back().endBytes;
-    layout.components.push_back(complete(std::move(line), endBefore, state));
+    uint64_t endBefore = components.empty() ? 0 : components.back().endBytes;
+    components.push_back(complete(std::move(line), endBefore, state));
   }
   if (layout.components.empty()) return "the layout has no components";
-  return checkLayout(layout);
+  auto error = checkLayout(layout);
+  if (error.empty() && state == StateFields::kIgnore) dropEncoding(layout);
+  return error;
 }
 
 std::string countText(uint32_t count) {
@@ -208,7 +237,13 @@ std::string formatLayout(const Layout& layout) {
   std::string text = "generation=" + std::to_string(layout.generation);
   if (layout.isShared()) text += "\nshared=" + std::to_string(layout.source.value);
   if (layout.released) text += "\nreleased=1";
+  if (layout.parity) text += "\nparity=" + codeName(layout.parity);
+  if (layout.isEncoded()) {
+    text += "\nencoded=" + codeName(layout.code);
+    text += "\nencoded_size=" + std::to_string(layout.encodedBytes);
+  }
   for (const Component& component : layout.components) text += "\n" + formatComponent(component);
+  for (const Component& component : layout.former) text += "\nformer " + formatComponent(component);
   return text;
 }
 

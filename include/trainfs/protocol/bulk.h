@@ -26,6 +26,10 @@
 // `chainVersion`. Any serving member answers a read, in any epoch. All other requests go to the
 // head, and changes and syncs count only in the head's epoch: otherwise kStaleChain.
 //
+// A request for a fragment (feature level 18) has its parity group in `chain`, and goes to a member
+// that holds that fragment. A sync seals the fragment, and counts only in the member's epoch while
+// the group is writable. Only a sealed fragment can be read, and only an unsealed one written.
+//
 // A hello restarts its channel: earlier requests of the same (session, lane), on this or an older
 // connection of either version, are finished or dropped before it is answered.
 #pragma once
@@ -247,7 +251,8 @@ uint32_t encodeTimes(const ServerTimes& times);
 ServerTimes decodeTimes(uint32_t times);
 
 // Which of an OSS's data workers owns an object: that worker executes every request for it,
-// so an object's state belongs to one thread and needs no lock.
+// so an object's state belongs to one thread and needs no lock. All fragments of an object give
+// the same result.
 uint32_t workerOf(const ObjectId& object, uint32_t workers);
 
 }  // namespace trainfs

@@ -1,6 +1,8 @@
 // Chains: the OSTs that hold the replicas of an object, as plain values. MDT0 owns the table of
 // chains; OSSs, clients and the other MDTs get copies of its rows. Pure.
-// Protocol: docs/design/replication.md. Encoding: docs/formats/chains.md.
+// A parity group is a row too. Each of its members holds one fragment of every object, and it has
+// no head, no path and no last member.
+// Protocol: docs/design/replication.md, docs/design/parity.md. Encoding: docs/formats/chains.md.
 #pragma once
 
 #include <algorithm>
@@ -18,6 +20,8 @@ namespace trainfs {
 // A chain has more members than copies while one of them is being replaced.
 inline constexpr size_t kChainMembersMax = 5;
 inline constexpr size_t kFormerMembersMax = 8;
+// Of a parity group, for each fragment: the second is the target of a member move.
+inline constexpr size_t kMembersPerFragmentMax = 2;
 // The largest replicated object. Every supported local file system can store it.
 inline constexpr uint64_t kReplicaBytesMax = (kGiB * 16 * 1024) - kBlockBytes;
 
@@ -42,6 +46,7 @@ struct ChainMember {
   bool mustResign = false;  // MDT0 asks it to stop serving
   // As of its last registration. 0 in the rows of clients and tools.
   uint64_t ostVerifier = 0, incarnation = 0;
+  uint8_t fragment = 0;  // in a parity group: which one it holds
 
   bool serves() const { return state == MemberState::kServing; }
   bool getsChanges() const { return serves() || state == MemberState::kSyncing; }
@@ -66,9 +71,17 @@ struct ChainRow {
   uint32_t serving() const;
   uint32_t copies() const { return copiesOf(id); }
   bool allServe() const { return serving() == members.size(); }
-  // Changes need 2 of 3 copies, or 1 of 2.
-  bool isWritable() const { return serving() >= copies() - 1; }
-  bool isRedundant() const { return serving() >= copies(); }
+  bool isGroup() const { return isParityGroup(id); }
+  // Changes need 2 of 3 copies, or 1 of 2. A parity group takes new objects only while each
+  // fragment has exactly one member, and that serves.
+  bool isWritable() const;
+  bool isRedundant() const { return available() >= membersOf(id); }
+  // The serving copies, or the different fragments that have a serving member.
+  uint32_t available() const;
+  // How many more of those can fail before reads stop. Negative: reads have stopped.
+  int margin() const;
+  // The first serving member with that fragment; null if there is none.
+  const ChainMember* holderOf(uint32_t fragment) const;
   // The OSTs in the order in which changes travel: serving members, then syncing ones.
   std::vector<uint32_t> path() const;
   friend bool operator==(const ChainRow&, const ChainRow&) = default;
@@ -101,7 +114,8 @@ ChainRow publicRow(ChainRow row);
 
 // "serving", "syncing", "offline" or "last".
 const char* nameOf(MemberState state);
-// For messages and commands: "3-17" is chain 17 of those with three copies.
+// For messages and commands: "3-17" is chain 17 of those with three copies, and "4+2-17" is a
+// parity group.
 std::string chainName(ChainId chain);
 std::optional<ChainId> parseChainName(std::string_view name);
 

@@ -60,7 +60,10 @@ inline constexpr FeatureLevel kLevelSmallFiles = 16;
 // The MDS can keep what was removed in a trash.
 inline constexpr FeatureLevel kLevelTrash = 17;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelTrash;
+// Files can be erasure coded, on parity groups.
+inline constexpr FeatureLevel kLevelParity = 18;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelParity;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

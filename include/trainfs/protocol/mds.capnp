@@ -683,6 +683,9 @@ struct MoveRequest {
   unshare @7 :Bool;          # for a write to a shared file: the MDS chooses the layout. The token must agree (move_token.h)
   sameChains @8 :Bool;       # with `unshare`, from feature level 9 on: the mover wants to clone the objects
   byAdministrator @9 :Bool;  # root has named this file, so a sealed file may lose copies. Ignored for a restricted key
+  # From feature level 18 on; both 0: none. The MDS chooses an encoded target, in the pool of the layout's last component.
+  dataFragments @10 :UInt8;
+  parityFragments @11 :UInt8;
 }
 
 struct Move {

@@ -32,6 +32,9 @@ struct MoveRequest {
   // The file is shared and about to be changed. The MDS chooses the target, and interrupts a
   // migration. Only an older MDS uses `target`.
   bool unshare = false;
+  // The file is to be erasure coded. The MDS chooses the target, and takes from `target` only the
+  // pool of its last component.
+  ParityCode encodeAs = {};
   // Called when the MDS has placed the target, before anything is copied. It may block. Returning
   // false cancels the move.
   std::function<bool(const Layout& target, uint64_t sizeBytes)> mayCopy = {};

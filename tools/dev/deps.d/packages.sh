@@ -6,7 +6,7 @@ readonly BUILD_PACKAGES=(
   meson ninja-build ccache pkg-config make patch python3 ca-certificates
   liburing-dev libnuma-dev liblmdb-dev libraft-dev libxxhash-dev libsodium-dev libjemalloc-dev libssl-dev
   libcli11-dev libtomlplusplus-dev libspdlog-dev libfmt-dev nlohmann-json3-dev prometheus-cpp-dev
-  libmicrohttpd-dev libyaml-dev liblz4-dev libzstd-dev zlib1g-dev catch2 libbenchmark-dev
+  libmicrohttpd-dev libyaml-dev libisal-dev liblz4-dev libzstd-dev zlib1g-dev catch2 libbenchmark-dev
 )
 readonly RUN_AND_TEST_PACKAGES=(
   libcivetweb-dev # to build the releases that the upgrade tests run

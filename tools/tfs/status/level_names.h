@@ -26,7 +26,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
       "lasting detection of restored OST disks",
       "protection of the last copy of linked files",
       "queued renames, snapshot mounts, and cheaper small files",
-      "a trash for removed files"};
+      "a trash for removed files",
+      "erasure coding"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

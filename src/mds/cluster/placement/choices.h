@@ -53,6 +53,11 @@ class Choices {
 
   // If the component has chains already, this checks them and promises their space.
   Placement placeFor(const Component& component, const PlacementWish& wish);
+  // Likewise on writable parity groups. It may return fewer than the component has stripes.
+  // EOPNOTSUPP: the feature level is too low. ERANGE: the pool's nodes do not allow the code.
+  Placement placeEncoded(const Component& component, ParityCode code, const PlacementWish& wish);
+  // The same two errors, or EINVAL for a code that is not offered. It places nothing.
+  Placement admitCode(ParityCode code, const std::string& pool) const;
   // A writer has found an OST of the chain down to its reserve.
   void noteFull(ChainId chain);
   // These free the space that was promised to a move, or to all moves that the store does not have.
