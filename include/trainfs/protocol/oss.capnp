@@ -295,4 +295,5 @@ struct ObjectStat {
   mtimeNanoseconds @4 :UInt32;
   error @5 :UInt16;
   lost @6 :Bool;             # see OssControl.recreate; the object exists and has size 0
+  unsealed @7 :Bool;         # a fragment that exists, but has not been sealed (docs/design/parity.md)
 }
