@@ -5,7 +5,7 @@ recorded_disk = declare_dependency(link_whole: static_library('recorded_disk',
   include_directories: [includes, include_directories('..')], override_options: separate_test_options))
 
 # One directory and one program per module; each is a meson test of the suite 'unit'.
-foreach module : ['base', 'striping', 'mds', 'mds_store', 'mds_server', 'oss', 'client', 'fuse_client', 'tfs', 'tools',
+foreach module : ['base', 'striping', 'parity', 'mds', 'mds_store', 'mds_server', 'oss', 'client', 'fuse_client', 'tfs', 'tools',
                   'locate', 'manager', 'tiering', 'auth', 'access', 'keys', 'monitoring', 'backup', 'library']
   subdir(module)
 endforeach
