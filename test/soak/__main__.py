@@ -2,7 +2,7 @@
 
 Each seed gets a new cluster in memory and in its own namespaces, and switches on a random subset of the kinds that
 --list shows. A seed repeats these choices, but not their timing. A LIST has names of kinds, or the words clients,
-steps, actions, faults and buckets, with commas between them.
+steps, actions, faults, buckets and parity, with commas between them.
 
 A run of 20 or more seeds also fails if some kind has never completed. The logs of a failed seed are kept.
 """
@@ -21,7 +21,7 @@ import traceback
 from collections import Counter
 from pathlib import Path
 
-from . import ROOT, machine
+from . import ROOT, machine, parity
 from .base import Failure
 from .bucket import results as bucket_results
 from .losses.faults import OUTCOMES, JobFault
@@ -47,6 +47,8 @@ def kinds(text):
             found += [kind for kind in FAMILIES[name].kinds() if kind.share < 1]
         elif name == "buckets":
             found += [kind for kind in KINDS.values() if "bucket" in kind.needs and kind.share < 1]
+        elif name == "parity":
+            found += [kind for kind in KINDS.values() if kind.__module__ == parity.__name__]
         elif name in KINDS:
             found.append(KINDS[name])
         else:
@@ -66,7 +68,7 @@ def parse():
     add("--seed", type=numbers, metavar="S[,S...]", help="run these seeds (default: a fresh one)")
     add("--seeds", type=int, default=1, metavar="N", help="run N consecutive seeds from there")
     add("--seconds", type=float, default=60, metavar="N", help="the least duration of each load (default: 60)")
-    add("--osts", type=int, default=6, choices=range(1, 33), metavar="N", help="number of OSTs (default: 6)")
+    add("--osts", type=int, choices=range(1, 33), metavar="N", help="number of OSTs (default: the seed chooses 6 or 9)")
     add("--mds", type=int, default=3, choices=(1, 3, 5), help="number of MDSs (default: 3)")
     add("--mdts", type=int, choices=(1, 2), help="number of MDTs (default: the seed chooses)")
     add("--with", dest="forced", help="switch these on, and go on until each has completed", **a_list)
@@ -91,7 +93,7 @@ def problem_with(options):
     if basic := [kind.name for kind in options.excluded if kind.share == 1]:
         return f"every seed needs {basic[0]}"
     for kind in options.forced:
-        if options.osts < kind.osts_min:
+        if options.osts and options.osts < kind.osts_min:
             return f"{kind.name} needs at least {kind.osts_min} OSTs"
         if options.mds < kind.mdss_min:
             return f"{kind.name} needs at least {kind.mdss_min} MDSs"
@@ -181,6 +183,8 @@ def run_seeds(options):
         print_wrapped("private trees", " ".join(f"{name}={counts[name]}" for name in BuildTree.outcomes))
     if counts[WHOLE] or counts[PARTIAL]:
         print_wrapped("trash", " ".join(f"{name}={counts[name]}" for name in (WHOLE, PARTIAL)))
+    if counts[parity.ENCODED]:
+        print_wrapped("parity", " ".join(f"{name}={counts[name]}" for name in (parity.ENCODED, parity.DAMAGED)))
     if any(counts[kind.name] for kind in JobFault.kinds()):
         print_wrapped("losses", " ".join(f"{name}={counts[name]}" for name in OUTCOMES))
     if any(counts[name] for name in bucket_results.OUTCOMES):

@@ -51,8 +51,8 @@ class PowerCut(DiskFault):
             self.cluster.start(name)
 
 
-class SitePowerCut(DiskFault):
-    """All servers lose power while one process writes. The other applications have just synced."""
+class SiteFault(DiskFault):
+    """All servers lose power. The applications of the load have just synced."""
 
     def perform(self):
         with self.run.unsynced_writes, contextlib.ExitStack() as stack:
@@ -63,9 +63,16 @@ class SitePowerCut(DiskFault):
             for tree in (*self.run.trees, self.run.dataset):
                 tree.call("sync_closed_files")
             self.run.call_workers("sync")
-            self.cut_under_writer()
+            self.cut()
 
-    def cut_under_writer(self):
+    def cut(self):
+        raise NotImplementedError
+
+
+class SitePowerCut(SiteFault):
+    """One process writes meanwhile."""
+
+    def cut(self):
         mounts = [mount.path for mount in self.run.mounts if mount.name != "user-mount"]
         self.random.shuffle(mounts)
         label = f"{self.name}{next(self.run.numbers)}"
@@ -116,7 +123,8 @@ class BrokenDisk(DiskFault):
         chains = [
             chain["chain"]
             for chain in self.cluster.query("chain", "list", "--all")["chains"]
-            if sum(each["state"] == "serving" and each["ost"] != index for each in chain["members"]) < chain["copies"]
+            if sum(each["state"] == "serving" and each["ost"] != index for each in chain["members"])
+            < (sum(map(int, chain["parity"].split("+"))) if chain.get("parity") else chain["copies"])
         ]
         return chains and f"the copies of ost{index} have not been rebuilt in the chains {', '.join(chains)}"
 

@@ -40,6 +40,11 @@ def snapshots_and_clones_equal_the_model(run):
         _compare(run.dir / FRESH_MOUNT / path, wanted)
 
 
+def encoded_files_equal_the_model(run):
+    for name in run.encoded.names:
+        run.encoded.compare(FRESH_MOUNT, name)
+
+
 def restored_backups_equal_the_model(run):
     """The last backup of the load, and one more that builds on it."""
     if not (backups := run.backups):
@@ -177,7 +182,8 @@ def daemons_shut_down_cleanly(run):
         run.cluster.shut_down()
     except CommandFailed as failure:
         names = re.findall(r"(\S+): lost before unmount", failure.output)
-        is_excused = all(run.excuses(name, 0) or run.counts["site-power-cut"] for name in names)
+        power_cuts = run.counts["site-power-cut"] + run.counts["power-cut-after-encoding"]
+        is_excused = all(run.excuses(name, 0) or power_cuts for name in names)
         if failure.status != EXIT_LOST or "dropped at" in failure.output or not is_excused:
             raise
         run.say(failure.output)
@@ -194,6 +200,7 @@ ALL = (
     health_recovers,
     files_equal_the_model,
     snapshots_and_clones_equal_the_model,
+    encoded_files_equal_the_model,
     restored_backups_equal_the_model,
     linked_files_equal_the_bucket,
     new_times_are_right,

@@ -8,6 +8,7 @@ from . import (  # noqa: F401 (kinds)
     dataset_actions,
     disk_faults,
     home_actions,
+    parity,
     private_actions,
     slots,
     snapshot_actions,
@@ -30,6 +31,7 @@ KINDS = {kind.name: kind for family in FAMILIES.values() for kind in family.kind
 MOUNTS_MIN = 3
 COVERING_SEEDS = 20
 MDT_COUNTS = 1, 2, 2  # A single MDT takes its own paths through the MDS.
+OST_COUNTS = 6, 6, parity.OSTS
 TRASH_TIMES = "20s", "24h"  # Entries expire all the time, or only to free space.
 
 
@@ -42,7 +44,7 @@ def allowed_kinds(options):
         if kind in options.forced
         or (
             kind not in options.excluded
-            and options.osts >= kind.osts_min
+            and (options.osts or max(OST_COUNTS)) >= kind.osts_min
             and mdts >= kind.mdts_min
             and options.mds >= kind.mdss_min
         )
@@ -55,7 +57,7 @@ def allowed_kinds(options):
 class Plan:
     def __init__(self, seed, options):
         self.seed, self.seconds = seed, options.seconds
-        self.osts, self.mdss = options.osts, options.mds
+        self.mdss = options.mds
         self.trash = self.random("trash").choice(TRASH_TIMES)
         allowed = allowed_kinds(options)
         plain = [kind for kind in allowed if "bucket" not in kind.needs]
@@ -73,7 +75,11 @@ class Plan:
             self.required.add(kinds[(seed + seed // 1000) % len(kinds)])  # Each meets odd and even seeds.
         drawn = self.random("mdts").choice(MDT_COUNTS)
         self.mdts = options.mdts or max([drawn, *(kind.mdts_min for kind in self.required)])
-        allowed = [kind for kind in allowed if self.mdts >= kind.mdts_min]
+        drawn = self.random("osts").choice(OST_COUNTS)
+        self.osts = options.osts or max([drawn, *(kind.osts_min for kind in self.required)])
+        allowed = [kind for kind in allowed if self.mdts >= kind.mdts_min and self.osts >= kind.osts_min]
+        if any(kind.__module__ == parity.__name__ for kind in self.required):
+            self.required.add(parity.Encode)  # The others need its files.
         self.kinds = self.required | {kind for kind in allowed if self.random(kind.name).random() < kind.share}
         self._protect_single_copies(options.forced, allowed)
         spare = [kind for kind in Mount.kinds() if kind in allowed and kind not in self.kinds]
@@ -109,4 +115,4 @@ class Plan:
 
     def __str__(self):
         names = (kind.name for family in (Client, Action, Fault) for kind in self.enabled(family))
-        return " ".join((f"mdts={self.mdts}", f"trash={self.trash}", *names))
+        return " ".join((f"mdts={self.mdts}", f"osts={self.osts}", f"trash={self.trash}", *names))

@@ -25,6 +25,7 @@ from .caching.warm_tree import WarmTree
 from .clients import JOB_MOUNT, RIVAL_MOUNT, Client, Mount
 from .cluster import RACKS, Cluster
 from .faults import Fault
+from .parity import EncodedFiles, ParityAction
 from .private_actions import PrivateAction
 from .trash_actions import TrashAction
 from .trees import Dataset, Tree
@@ -44,6 +45,7 @@ class Run:
         self.mounts = [client for client in self.clients if isinstance(client, Mount)]
         self.workers, self.trees, self.dataset, self.versions = [], [], None, None
         self.copies = {}  # the manifests of snapshots and clones, by path in the file system
+        self.encoded = EncodedFiles(self)
         self.backups = None  # the seed's Backups, from the first one on
         self.bucket = store.Bucket(self.cluster) if plan.needs("bucket") else None
         self.linked, self.linked_backups = None, None  # the worker in the linked directory, and its Backups
@@ -213,7 +215,8 @@ class Run:
         self.call_workers("pause", -1)
         self.say("the load begins")
         self.load_ends = time.monotonic() + self.plan.seconds
-        families = FileAction, ClusterAction, PrivateAction, TrashAction, Transfer, Refresh, Reconfiguration
+        families = FileAction, ClusterAction, PrivateAction, TrashAction, ParityAction
+        families += Transfer, Refresh, Reconfiguration
         threads = [self._spawn(self._act, family) for family in families]
         self._inject_faults()
         for thread in threads:
