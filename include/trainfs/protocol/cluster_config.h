@@ -63,11 +63,15 @@ inline constexpr ParameterKind kBucketPrefetch = {"bucket-prefetch", 0, 1},
 inline constexpr ParameterKind kTrash = {"trash", 0, 365 * 86400},
                                kTrashMinAge = {"trash-min-age", 0, 86400};
 inline constexpr uint64_t kTrashMinAgeDefault = 60;
+// From kLevelParity on, in seconds: how long a file with a parity setting must be unmodified before
+// the manager encodes it.
+inline constexpr ParameterKind kParityAfter = {"parity-after", 0, 365 * 86400};
+inline constexpr uint64_t kParityAfterDefault = 3600;
 inline constexpr ParameterKind kParameterKinds[] = {
     kAutoRebalance, kChainsPerOst, kDefaultCopies, kCopiesInTwoRacks, kCopiesShareNodes,
     kEvictAfter,    kHeat,         kHeatHour,      kMoveRate,         kQosThreshold,
     kRebalanceThreshold, kRebuildAfter, kRebuildRate, kReservedPort, kScrubInterval, kScrubRate,
-    kWriteBehind, kBucketPrefetch, kQueuedRenames, kTrash, kTrashMinAge};
+    kWriteBehind, kBucketPrefetch, kQueuedRenames, kTrash, kTrashMinAge, kParityAfter};
 
 // From fastest to slowest. The values are stored and sent.
 enum class Tier : uint8_t { kHot = 1, kWarm = 2, kCold = 3 };

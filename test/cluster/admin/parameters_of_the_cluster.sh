@@ -13,6 +13,7 @@ evict-after=default
 heat=default
 heat-hour-ms=3600000
 move-rate=100M
+parity-after=1h
 qos-threshold-rr=default
 queued-renames=0
 rebalance-threshold=10

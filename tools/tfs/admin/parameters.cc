@@ -33,6 +33,7 @@ constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
                                     {kHeat, ValueUnit::kNone, std::nullopt},
                                     {kHeatHour, ValueUnit::kNone, kHeatHourDefault},
                                     {kMoveRate, ValueUnit::kMebibytes, kMoveRateDefault},
+                                    {kParityAfter, ValueUnit::kSeconds, kParityAfterDefault},
                                     {kQosThreshold, ValueUnit::kNone, std::nullopt},
                                     {kQueuedRenames, ValueUnit::kNone, 0},
                                     {kRebalanceThreshold, ValueUnit::kNone,
@@ -224,6 +225,10 @@ Rebalancing, draining and tiers (feature level 5):
   heat=on|off            let clients report which files they read (default: on if a pool has a tier
                          or a bucket is linked)
   heat-hour-ms=N         milliseconds that count as an hour for heat, for tests (default: 3600000)
+
+Erasure coding (feature level 18):
+  parity-after=TIME      encode a file that has a parity setting once it has not been modified for
+                         this long (default: 1h)
 
 Access without a key (feature level 6):
   reserved-port=on|off   accept a mount that has no key only from a port below 1024, which only

@@ -3,6 +3,8 @@
 #include <kj/debug.h>
 
 #include <algorithm>
+#include <bitset>
+#include <vector>
 
 namespace trainfs::mds {
 namespace {
@@ -18,9 +20,26 @@ bool isDownOst(const OstTable& osts, uint32_t index) {
   return ost != nullptr && !ost->active && !ost->awaited;
 }
 
+bool isGroupDown(const OstTable& osts, const ChainRow& row) {
+  std::bitset<kFragmentsMax> fragments;
+  for (const ChainMember& member : row.members)
+    if (member.serves() && !isDownOst(osts, member.ost)) fragments.set(member.fragment);
+  return fragments.count() < codeOf(row.id).data;
+}
+
+bool groupTakesChanges(const OstTable& osts, ChainId group) {
+  const ChainRow* row = osts.chain(group);
+  if (row == nullptr || isChainLost(osts, group)) return false;
+  return std::ranges::all_of(row->members, [&](const ChainMember& member) {
+    const Ost* ost = osts.find(member.ost);
+    return ost != nullptr && (ost->lost || (member.getsChanges() && ost->isWritable()));
+  });
+}
+
 }  // namespace
 
 std::optional<ChainHead> headOf(const OstTable& osts, ChainId chain) {
+  if (isParityGroup(chain)) return std::nullopt;
   ChainHead head{.chain = chain, .ost = chain.value};
   if (isReplicated(chain)) {
     const ChainRow* row = osts.chain(chain);
@@ -31,6 +50,27 @@ std::optional<ChainHead> headOf(const OstTable& osts, ChainId chain) {
   if (!isActiveOst(osts, head.ost)) return std::nullopt;
   head.registration = osts.find(head.ost)->registration;
   return head;
+}
+
+std::vector<ChainHead> membersToCall(const OstTable& osts, ChainId chain) {
+  std::vector<ChainHead> members;
+  if (!isParityGroup(chain)) {
+    if (const auto head = headOf(osts, chain)) members.push_back(*head);
+  } else if (const ChainRow* row = osts.chain(chain)) {
+    for (const ChainMember& member : row->members) {
+      if (!member.getsChanges() || !isActiveOst(osts, member.ost)) continue;
+      members.push_back({.chain = chain,
+                         .epoch = row->epoch,
+                         .ost = member.ost,
+                         .registration = osts.find(member.ost)->registration});
+    }
+  }
+  return members;
+}
+
+bool isCurrentHead(const OstTable& osts, const ChainHead& head) {
+  if (!isParityGroup(head.chain)) return headOf(osts, head.chain) == head;
+  return std::ranges::count(membersToCall(osts, head.chain), head) != 0;
 }
 
 rpc::OssControl::Client controlOf(OstTable& osts, const ChainHead& head) {
@@ -51,12 +91,14 @@ bool isChainDown(const OstTable& osts, ChainId chain) {
   if (isChainLost(osts, chain)) return false;
   if (!isReplicated(chain)) return isDownOst(osts, chain.value);
   const ChainRow* row = osts.chain(chain);
+  if (row != nullptr && row->isGroup()) return isGroupDown(osts, *row);
   return row != nullptr && std::ranges::all_of(row->members, [&](const ChainMember& member) {
            return !member.serves() || isDownOst(osts, member.ost);
          });
 }
 
 bool takesChanges(const OstTable& osts, ChainId chain) {
+  if (isParityGroup(chain)) return groupTakesChanges(osts, chain);
   const auto head = headOf(osts, chain);
   if (!head || !osts.find(head->ost)->isWritable()) return false;
   if (!isReplicated(chain)) return true;
@@ -78,10 +120,11 @@ kj::Promise<void> headChanged(OstTable& osts, ChainId chain) {
 }
 
 kj::Promise<void> headReplaced(OstTable& osts, ChainHead head) {
-  while (headOf(osts, head.chain) == head) co_await headChanged(osts, head.chain);
+  while (isCurrentHead(osts, head)) co_await headChanged(osts, head.chain);
 }
 
 std::string describeChain(ChainId chain) {
+  if (isParityGroup(chain)) return "parity group " + chainName(chain);
   return isReplicated(chain) ? "chain " + chainName(chain) : "OST " + std::to_string(chain.value);
 }
 

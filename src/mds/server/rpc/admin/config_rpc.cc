@@ -28,6 +28,7 @@ FeatureLevel levelOfParameter(const std::string& name) {
   if (name == kWriteBehind.name) return kLevelWriteBehind;
   if (name == kQueuedRenames.name) return kLevelSmallFiles;
   if (name == kTrash.name || name == kTrashMinAge.name) return kLevelTrash;
+  if (name == kParityAfter.name) return kLevelParity;
   if (name == kBucketPrefetch.name) return kLevelSafeBuckets;
   for (const auto& kind : {kAutoRebalance, kRebalanceThreshold, kMoveRate, kHeat, kHeatHour})
     if (name == kind.name) return kLevelRelocation;
