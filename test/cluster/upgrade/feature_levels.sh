@@ -18,7 +18,7 @@ source=$(mount_source)
 echo before >"$mnt/file"
 # The replicas and the second MDT were formatted by the same mkfs, and have not raised the level.
 until_true 60 levels_are "0/0 0/0"
-until_true 60 status_names "Nothing blocks level 17"
+until_true 60 status_names "Nothing blocks level 18"
 fails_with "already formatted" minicluster up --feature-level 1
 fails_with "already formatted" minicluster up --write-behind
 fails_with "requires feature level 11" "$tfs" set_param write-behind=on "$mnt"
@@ -49,12 +49,12 @@ upgrade=$!
 until_true 60 "$tfs" mds transfer "$source"
 wait $upgrade
 until_true 60 levels_are "$newest $newest"
-expect "trainfs is at feature level 17; the highest level is 17" "$tfs" upgrade "$mnt"
+expect "trainfs is at feature level 18; the highest level is 18" "$tfs" upgrade "$mnt"
 "$tfs" upgrade --status --json "$mnt" | python3 -c '
 import json, sys
 status = json.load(sys.stdin)
-assert (status["level"], status["highest_level"], status["blockers"]) == (17, 17, []), status
-assert status["mdts"][1] == {"name": "trainfs-MDT0001", "floor": 17, "level": 17}, status'
+assert (status["level"], status["highest_level"], status["blockers"]) == (18, 18, []), status
+assert status["mdts"][1] == {"name": "trainfs-MDT0001", "floor": 18, "level": 18}, status'
 
 # The OST returns, a third MDT joins, and the level survives a crash.
 minicluster kill mdt1

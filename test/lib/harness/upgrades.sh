@@ -24,7 +24,7 @@ mount_source() {
 }
 
 # shellcheck disable=SC2034 # for the scripts
-newest=17/17 # for levels_are, after `tfs upgrade`
+newest=18/18 # for levels_are, after `tfs upgrade`
 # levels_are "FLOOR/LEVEL ...": of each MDT, in the order of their indexes.
 levels_are() {
   local found

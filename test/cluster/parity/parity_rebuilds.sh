@@ -1,0 +1,117 @@
+# In three racks, the fragments of an OST that is lost, replaced, absent or drained are rebuilt within the rack rule, with
+# the least traffic. A file that cannot be rebuilt holds no other back. Health, maintenance and fsck know degraded groups.
+# Sanitized: a member rebuilds on several workers while it serves, and while the chain table changes.
+# Time limit: 1200 s
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+cluster_without manager # The MDS and the OSSs rebuild without it.
+short_form_without mds-replicas # More servers would slow the short form down.
+# shellcheck source=test/lib/parity/parity.sh
+. "$ROOT/test/lib/parity/parity.sh"
+start_racks 9
+"$tfs" set_param chains-per-ost="$(by_form 1 4)" "$mnt"
+mapfile -t names < <(seq -f 'file%g' "$(by_form 4 12)")
+put_encoded 16M "${names[@]}"
+save_fragments
+keeps_rack_rule
+fails_with "rack" "$tfs" migrate --parity 6+3 "$mnt/file1"
+
+read_bytes=trainfs_ost_parity_rebuild_read_bytes_total written_bytes=trainfs_ost_parity_rebuild_written_bytes_total
+fullest_ost() { all_fragments | sed 's,.*/ost\([0-9]*\)/objects/.*,\1,' | sort | uniq -c | sort -n | awk 'END { print $2 }'; }
+await_rebuilt() { # [OST]: without that one.
+  await_saved_fragments "$@"
+  expect_soon healthy group_states
+  keeps_rack_rule "$@"
+}
+lose() { # OST
+  local lost_bytes read_before written_before
+  lost_bytes=$(fragment_bytes_on "$1")
+  take_down "$1"
+  read_before=$(ost_total $read_bytes) written_before=$(ost_total $written_bytes)
+  "$tfs" ost lost "$1" "$mnt"
+  await_rebuilt "$1"
+  if ((lost_bytes > 0)); then
+    within "read" $(($(ost_total $read_bytes) - read_before)) "$lost_bytes" 390 410
+    within "written" $(($(ost_total $written_bytes) - written_before)) "$lost_bytes" 99 102
+  fi
+  replace_disk "$1"
+  await_healthy
+}
+is_drained() { grep -q '"drained"' <("$tfs" ost drain --status --json "$1" "$mnt" 2>/dev/null); } # OST
+drain() { # OST
+  "$tfs" ost drain --no-wait "$1" "$mnt"
+  until_true 120 is_drained "$1"
+  await_rebuilt
+  expect 0 fragment_bytes_on "$1"
+  "$tfs" ost drain --cancel "$1" "$mnt"
+}
+for action in lose drain; do
+  for index in $(by_form "$(fullest_ost)" "$(seq 0 8)"); do
+    echo "-- $action OST $index"
+    $action "$index"
+  done
+done
+
+echo "-- health and maintenance with two members down"
+read -r first second third <<<"$(holders file1 0 4 1)"
+"$tfs" ost maintenance "$third" on "$mnt"
+"$tfs" ost maintenance "$third" off "$mnt"
+take_down "$first" "$second"
+await_offline "$first" "$second"
+refused 1 "parity group" "$tfs" health "$mnt"
+fails_with "unreadable" "$tfs" ost maintenance "$third" on "$mnt"
+bring_up "$second"
+
+echo "-- an absent OST is rebuilt, and deletes its fragments when it returns"
+"$tfs" set_param rebuild-after=2 "$mnt"
+await_rebuilt "$first"
+"$tfs" set_param rebuild-after=default "$mnt"
+bring_up "$first"
+await_healthy
+await_rebuilt
+
+echo "-- fsck --repair while a replaced disk is rebuilt"
+"$tfs" set_param rebuild-rate=1 "$mnt"
+index=$(fullest_ost)
+take_down "$index"
+replace_disk "$index"
+until_true 60 has_group_in rebuilding
+"$tfs" fsck --repair "$mnt"
+reads_back file1
+"$tfs" set_param rebuild-rate=default "$mnt"
+await_healthy
+await_rebuilt
+expect "" find "$cluster" -path '*/set-aside/*' -type f
+fsck_is_clean
+
+echo "-- one hopeless file"
+if [ "$TRAINFS_FORM" = full ]; then
+  # These share its group. They are sparse, so their rebuild must keep the holes.
+  mkdir "$mnt/many"
+  head -c 4K /dev/urandom >piece
+  for number in {1..1000}; do dd if=piece of="$mnt/many/$number" bs=1M seek=16 status=none; done
+  dd if=piece of="$mnt/many/huge" bs=1M seek=$((1 << 20)) status=none
+  expect "1001 0 0" summary --parity 4+2 "$mnt/many"
+fi
+count_replicas() { find "$cluster"/ost*/objects -type f -name '*00????' | wc -l; }
+expect_soon 0 count_replicas
+index=$(holders file1 0)
+hopeless=$(basename "$(fragment_file file1 0)")
+wanted=$(fragment_names | grep -vx "$hopeless" | md5sum)
+before=$(stored_bytes)
+for number in 1 4; do truncate -s 0 "$(fragment_file file1 $number)"; done
+take_down "$index"
+replace_disk "$index"
+others_are_stored() { [ "$(fragment_names | grep -vx "$hopeless" | md5sum)" = "$wanted" ]; }
+until_true 300 others_are_stored
+expect_soon healthy group_states
+within "stored" "$(stored_bytes)" "$before" 80 110
+minicluster remount "$mnt"
+expect 128 check_reads errors file1 # The blocks of fragments 0 and 1
+refused 117 "file1" "$tfs" fsck "$mnt"
+for name in "${names[@]:1}"; do parity_is_right "$name"; done
+[ "$TRAINFS_FORM" = short ] || for name in 1 500 1000 huge; do cmp piece <(tail -c 4K "$mnt/many/$name"); done
+inode=$(printf %016x "$(stat -c %i "$mnt/file1")")
+rm "$mnt/file1" "$WORK/model/file1"
+expect_soon "" find "$cluster"/ost*/objects -name "$inode*"
+all_reads_back
