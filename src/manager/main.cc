@@ -71,6 +71,7 @@ std::vector<std::unique_ptr<Policy>> makePolicies(const ServerDirectory& directo
   policies.push_back(makeDrainPolicy());
   policies.push_back(makeRebalancePolicy());
   policies.push_back(makeTieringPolicy());
+  policies.push_back(makeParityPolicy());
   policies.push_back(makeSnapshotPolicy(directory, snapshotRuns));
   return policies;
 }

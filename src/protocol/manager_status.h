@@ -13,6 +13,7 @@ inline constexpr size_t kActivitiesMax = 1024, kProblemsMax = 8, kStatusTextByte
 
 inline constexpr const char* kDrainPolicy = "drain";
 inline constexpr const char* kTieringPolicy = "tiering";
+inline constexpr const char* kParityPolicy = "parity";
 
 // One thing that a policy works on. The counts of moves begin when the manager becomes active.
 // A drain has one activity per OST, whose subject is the index in decimal. Its state is "scanning"

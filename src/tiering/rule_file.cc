@@ -10,6 +10,7 @@
 #include "base/toml_error.h"
 #include "striping/layout.h"
 #include "striping/pools.h"
+#include "tiering/parity_rule.h"
 #include "trainfs/base/stable_sort.h"
 #include "trainfs/base/values.h"
 
@@ -144,6 +145,12 @@ double hoursOf(const Entry& entry) {
   return *microseconds / kMicrosecondsPerHour;
 }
 
+ParityCode parityOf(const Entry& entry) {
+  const auto code = parseCodeChoice(textOf(entry));
+  if (!code) reject(entry, R"(must be "4+2", "6+3" or "none")");
+  return *code;
+}
+
 bool hasTier(const RuleFile& file, Tier tier) {
   return std::ranges::count(file.tiers, tier, &PoolTier::tier) != 0;
 }
@@ -212,7 +219,7 @@ void readPolicy(const Entry& section, RuleFile& file) {
 Rule readRule(const Entry& section, const RuleFile& file) {
   if (!section.value->is_table()) reject(section, "must be a section: write [[rule]]");
   const auto keys = entriesOf(*section.value->as_table(), {"path", "name", "min_size", "max_size",
-                                                           "ignore_case", "tier", "pin"});
+                                                           "ignore_case", "tier", "pin", "parity"});
   Rule rule;
   if (const auto* entry = find(keys, "path")) rule.paths = patternsOf(*entry, checkPathPattern);
   if (const auto* entry = find(keys, "name")) rule.names = patternsOf(*entry, checkNamePattern);
@@ -220,6 +227,7 @@ Rule readRule(const Entry& section, const RuleFile& file) {
   if (const auto* entry = find(keys, "max_size")) rule.maxBytes = sizeOf(*entry);
   if (const auto* entry = find(keys, "ignore_case")) rule.ignoreCase = booleanOf(*entry);
   if (const auto* entry = find(keys, "pin")) rule.pin = booleanOf(*entry);
+  if (const auto* entry = find(keys, "parity")) rule.parity = parityOf(*entry);
   if (rule.minBytes > rule.maxBytes)
     reject(laterOf(keys, "min_size", "max_size"), "is invalid: min_size is above max_size");
   const auto* tier = find(keys, "tier");

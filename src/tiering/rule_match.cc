@@ -155,6 +155,7 @@ void applyRules(Layout& layout, const std::vector<const Rule*>& matching,
 }
 
 Layout layoutInPool(Layout layout, const std::string& pool) {
+  if (layout.isEncoded()) layout = striping::shapeOf(layout);
   // The new pool may have a lower default, and a move by policy must not drop copies.
   uint8_t copies = 0;
   for (const Component& component : layout.components)

@@ -51,6 +51,7 @@ void applyRules(Layout& layout, const std::vector<const Rule*>& matching,
                 const PerTier<std::string>& pools);
 
 // The target for moving a file to a pool: the same striping and the same number of copies.
+// For an encoded file those are its former ones; it stays encoded only with MoveRequest::encodeAs.
 Layout layoutInPool(Layout layout, const std::string& pool);
 
 }  // namespace trainfs::tiering

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "tiering/rule_file.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tiering {
 namespace {
@@ -80,6 +81,7 @@ std::string formatRuleFile(const RuleFile& file) {
     if (rule.maxBytes != kAnySize) add("max_size", tomlSize(rule.maxBytes));
     add("tier", tomlString(nameOf(rule.tier)));
     if (rule.pin) add("pin", "true");
+    if (rule.parity) add("parity", tomlString(codeName(rule.parity)));
   }
   return text;
 }

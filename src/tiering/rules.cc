@@ -5,11 +5,12 @@
 
 #include "trainfs/base/codec.h"
 #include "trainfs/base/values.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tiering {
 namespace {
 
-constexpr uint8_t kRulesVersion = 1;
+constexpr uint8_t kRulesVersion = 1, kRulesVersionWithParity = 2;
 
 std::string checkPattern(std::string_view pattern) {
   if (pattern.empty()) return "has an empty pattern";
@@ -39,7 +40,7 @@ std::vector<std::string> getPatterns(Reader& reader, std::string (*check)(std::s
   return patterns;
 }
 
-Rule getRule(Reader& reader) {
+Rule getRule(Reader& reader, bool withParity) {
   Rule rule;
   rule.paths = getPatterns(reader, checkPathPattern);
   rule.names = getPatterns(reader, checkNamePattern);
@@ -49,6 +50,11 @@ Rule getRule(Reader& reader) {
   const auto tier = tierFromNumber(reader.get<uint8_t>());
   rule.tier = tier.value_or(Tier::kWarm);
   rule.pin = reader.get<uint8_t>() != 0;
+  if (withParity) {
+    rule.parity.data = reader.get<uint8_t>();
+    rule.parity.parity = reader.get<uint8_t>();
+    if (rule.parity && !isOffered(rule.parity)) reader.fail();
+  }
   if (!tier || rule.minBytes > rule.maxBytes) reader.fail();
   return rule;
 }
@@ -101,10 +107,17 @@ std::string checkPathPattern(std::string_view pattern) {
   return checkPattern(pattern);
 }
 
+bool hasParityRules(const Rules& rules) {
+  return std::ranges::any_of(rules.rules,
+                             [](const Rule& rule) { return static_cast<bool>(rule.parity); });
+}
+
 std::string encodeRules(const Rules& rules) {
   const Policy& policy = rules.policy;
   Writer writer;
-  writer.put(kRulesVersion).put<uint8_t>(std::ranges::any_of(rules.rules, &Rule::hasSize) ? 1 : 0);
+  const bool withParity = hasParityRules(rules);
+  writer.put(withParity ? kRulesVersionWithParity : kRulesVersion);
+  writer.put<uint8_t>(std::ranges::any_of(rules.rules, &Rule::hasSize) ? 1 : 0);
   writer.put(rules.trackedSinceMs).put(numberOf(rules.newFiles));
   for (const double number : {policy.promoteAbove, policy.demoteBelow, policy.minAgeHours})
     writer.put(std::bit_cast<uint64_t>(number));
@@ -116,6 +129,7 @@ std::string encodeRules(const Rules& rules) {
     putPatterns(writer, rule.names);
     writer.put(rule.minBytes).put(rule.maxBytes).put<uint8_t>(rule.ignoreCase ? 1 : 0);
     writer.put(numberOf(rule.tier)).put<uint8_t>(rule.pin ? 1 : 0);
+    if (withParity) writer.put(rule.parity.data).put(rule.parity.parity);
   }
   return writer.take();
 }
@@ -126,7 +140,8 @@ std::optional<Rules> decodeRules(std::string_view record) {
   if (record.size() > kTierRulesBytesMax) return std::nullopt;
   Policy& policy = rules.policy;
   Reader reader(record);
-  reader.get<uint16_t>();  // the comparison below checks the version and the flag
+  const bool withParity = reader.get<uint8_t>() == kRulesVersionWithParity;
+  reader.get<uint8_t>();  // the comparison below checks the version and the flag
   rules.trackedSinceMs = reader.get<int64_t>();
   rules.newFiles = tierFromNumber(reader.get<uint8_t>());
   for (double* number : {&policy.promoteAbove, &policy.demoteBelow, &policy.minAgeHours})
@@ -137,7 +152,8 @@ std::optional<Rules> decodeRules(std::string_view record) {
   policy.largeFileBytes = reader.get<uint64_t>();
   const size_t count = reader.get<uint16_t>();
   if (count > kRulesMax) return std::nullopt;
-  while (reader.ok() && rules.rules.size() < count) rules.rules.push_back(getRule(reader));
+  while (reader.ok() && rules.rules.size() < count)
+    rules.rules.push_back(getRule(reader, withParity));
   if (!reader.finished() || !isValid(policy) || encodeRules(rules) != record) return std::nullopt;
   return rules;
 }

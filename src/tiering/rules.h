@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "trainfs/protocol/cluster_config.h"
+#include "trainfs/types.h"
 
 namespace trainfs::tiering {
 
@@ -43,7 +44,8 @@ struct Rule {
   uint64_t minBytes = 0, maxBytes = kAnySize;  // both inclusive
   bool ignoreCase = false;
   Tier tier = Tier::kWarm;
-  bool pin = false;  // heat does not move the file
+  bool pin = false;        // heat does not move the file
+  ParityCode parity = {};  // the manager encodes the file once it is cold
 
   bool hasSize() const { return minBytes != 0 || maxBytes != kAnySize; }
   friend bool operator==(const Rule&, const Rule&) = default;
@@ -69,6 +71,9 @@ struct Rules {
 // Both return what is wrong, as the rest of a sentence about the key, or an empty string.
 std::string checkNamePattern(std::string_view pattern);
 std::string checkPathPattern(std::string_view pattern);
+
+// Such rules need kLevelParity.
+bool hasParityRules(const Rules& rules);
 
 std::string encodeRules(const Rules& rules);
 // Returns nothing if the record is corrupt or of a newer version. No bytes are the defaults.

@@ -23,12 +23,21 @@ std::string shapeText(const std::string& layout) {
   return striping::formatLayout(striping::shapeOf(striping::parseLayout(layout).layout));
 }
 
+// The new file system may have too few nodes for the code, or too low a feature level.
+std::string withoutParity(const std::string& layout) {
+  Layout parsed = striping::parseLayout(layout).layout;
+  parsed.parity = {};
+  return striping::formatLayout(parsed);
+}
+
+// The text of an encoded file gives its former shape, with the code as the setting.
 bool setLayoutAt(const std::string& path, const std::string& layout) {
   const std::string xattr(striping::kLayoutXattr);
   const auto set = [&](const std::string& text) {
     return lsetxattr(path.c_str(), xattr.c_str(), text.data(), text.size(), 0) == 0;
   };
-  return set(layout) || set(shapeText(layout));
+  return set(layout) || set(shapeText(layout)) || set(withoutParity(layout)) ||
+         set(withoutParity(shapeText(layout)));
 }
 
 // restic keeps holes only in files that it creates, so those get their layout by a move.
@@ -37,8 +46,11 @@ bool moveToLayout(const Folder& parent, const std::string& name, const std::stri
   const Descriptor file(openat(parent.fd(), name.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
   const auto request = std::make_unique<client::MoveJobRequest>();
   request->kind = client::MoveJobKind::kMove;
-  if (!file || !request->layout.assign(shapeText(layout))) return false;
-  return runMountJob(file, *request).error == 0;
+  const auto moveTo = [&](const std::string& text) {
+    return file && request->layout.assign(text) && runMountJob(file, *request).error == 0;
+  };
+  const std::string shape = shapeText(layout);
+  return moveTo(shape) || (withoutParity(shape) != shape && moveTo(withoutParity(shape)));
 }
 
 bool isAsStored(const backup::StoredEntry& entry, const struct stat& status) {

@@ -16,7 +16,8 @@ uint32_t eighthsOf(const OstShare& each) {
   return std::clamp<uint32_t>(std::lround(each.share * kEighthsOfMove), 1, kEighthsOfMove);
 }
 
-// Every member of a chain gets each write, whereas one of them answers a read.
+// Every member of a chain gets each write, whereas one of them answers a read. A member of
+// a parity group gets only its fragment.
 OstShares ostSharesOf(const Layout& layout, uint64_t sizeBytes, const ChainMembers& chains,
                       bool writes) {
   std::map<uint32_t, double> byOst;
@@ -29,8 +30,9 @@ OstShares ostSharesOf(const Layout& layout, uint64_t sizeBytes, const ChainMembe
       byOst[chain.value] += share;
       continue;
     }
+    const double written = isParityGroup(chain) ? share / codeOf(chain).data : share;
     for (const uint32_t ost : members->second)
-      byOst[ost] += writes ? share : share / members->second.size();
+      byOst[ost] += writes ? written : share / members->second.size();
   }
   OstShares shares;
   for (const auto& [ost, share] : byOst) shares.push_back({ost, share});

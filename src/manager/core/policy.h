@@ -47,6 +47,7 @@ class Policy {
 };
 
 std::unique_ptr<Policy> makeDrainPolicy();
+std::unique_ptr<Policy> makeParityPolicy();
 std::unique_ptr<Policy> makeRebalancePolicy();
 std::unique_ptr<Policy> makeTieringPolicy();
 

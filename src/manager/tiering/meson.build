@@ -1,1 +1,1 @@
-manager_tiering_sources = files('tiering_policy.cc')
+manager_tiering_sources = files('parity_policy.cc', 'tiering_policy.cc')

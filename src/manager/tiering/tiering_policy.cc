@@ -148,7 +148,8 @@ class TieringPolicy final : public Policy {
     report(context, "moving");
     return context.moves().submit({.inode = file.inode,
                                    .target = tiering::layoutInPool(layout, pool),
-                                   .ifGeneration = file.generation},
+                                   .ifGeneration = file.generation,
+                                   .encodeAs = layout.code},
                                   layout, file.sizeBytes,
                                   [this, &context, file, move, pool](const auto& result) {
                                     noteResult(file, move, pool, result);

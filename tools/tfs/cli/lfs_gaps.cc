@@ -37,7 +37,7 @@ constexpr Gap kOptionGaps[] = {
      "directories have no default for their subdirectories; create each with 'tfs setdirstripe'"},
     {"mkdir setdirstripe migrate", "C mdt-overcount", "a directory has one stripe per MDT; use -c"},
     {"mkdir setdirstripe setstripe migrate find", "foreign", kNoForeign},
-    {"setstripe create migrate", "ec ec-stripe-count", "there is no erasure coding; use --copies"},
+    {"setstripe create migrate", "ec ec-stripe-count", "files are encoded when cold; use --parity"},
     {"mkdir setdirstripe", "x xattr flags", kNoForeign},
     {"getdirstripe", "O obd", "use 'tfs find DIRECTORY -type d -mdt INDEX'"},
     {"setstripe create migrate", "flags comp-flags component-flags",

@@ -9,6 +9,7 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/du/parity_usage.h"
 #include "tfs/du/tree_usage.h"
 #include "trainfs/base/values.h"
 
@@ -19,7 +20,7 @@ struct DuRequest {
   std::optional<uint64_t> depthMax;
   uint64_t unitBytes = kKiB;  // 0: as -h chooses
   bool summarizes = false, listsFiles = false, isApparent = false, countsInodes = false;
-  bool addsTotal = false, walks = false, json = false;
+  bool addsTotal = false, walks = false, json = false, showsParity = false;
 };
 
 // As du(1) prints it: rounded up, with one decimal below 10.
@@ -98,6 +99,7 @@ OptionTable duOptions(DuRequest& request) {
           {"inodes", 0, request.countsInodes},
           {"one-file-system", 'x', std::function<void()>([] {})},
           {"walk", 0, request.walks},
+          {"parity", 0, request.showsParity},
           {"json", 0, request.json}};
 }
 
@@ -151,6 +153,10 @@ int runDu(int argc, char** argv) {
   if (request.summarizes && (request.listsFiles || request.depthMax.value_or(0) != 0))
     return usageError(kDu.name, "-s cannot be combined with -a or -d");
   if (paths.empty()) paths.emplace_back(".");
+  if (request.showsParity &&
+      (request.listsFiles || request.depthMax.value_or(0) != 0 || request.countsInodes))
+    return usageError(kDu.name, "--parity cannot be combined with -a, -d or --inodes");
+  if (request.showsParity) return printParityUsage(paths, request.addsTotal, request.json);
   return printDiskUsage(paths, request);
 }
 
@@ -171,6 +177,7 @@ A file with hard links counts only at its first name, even if that is outside PA
   --inodes                show the number of files and directories
   -x, --one-file-system   skip other file systems (always on)
   --walk                  walk the tree even if it has totals
+  --parity                walk the tree, and show what erasure coding has saved and could save
   --json                  print all counts as JSON, and whether they are settled
 
 Examples:

@@ -1,1 +1,1 @@
-tfs_per_file_sources += files('du.cc', 'tree_usage.cc')
+tfs_per_file_sources += files('du.cc', 'parity_usage.cc', 'tree_usage.cc')

@@ -195,6 +195,7 @@ matches 1M) and ages are rounded down (36 hours match 1 day).
   -stripe-index, -i LIST the same
   -only-on LIST          has a stripe on these OSTs that has no copy on any other, except lost ones
   -copies, -N [+-]N      number of copies of the stripe with the fewest; also -mirror-count
+  -parity CODE           is encoded as 4+2 or 6+3, or is a directory with that setting; or none
   -chain CHAIN           has a stripe on this chain (see 'tfs chain')
   -lost                  has a stripe whose copies are all on OSTs that are declared lost
   -stripe-count, -c [+-]N    stripe count of the last component that has objects, or of a

@@ -13,8 +13,10 @@
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/sizes.h"
+#include "tfs/access/parity_groups.h"
 #include "tfs/find/find_details.h"
 #include "tfs/find/find_times.h"
+#include "tiering/parity_rule.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -121,6 +123,14 @@ bool isLostOst(const ClusterStatus& status, uint32_t index) {
   return ost != nullptr && isLost(status, *ost);
 }
 
+// True if too few fragments are left without the lost OSTs and those of `gone`.
+bool isUndecodable(const ClusterStatus& status, ChainId group, const std::vector<uint32_t>& gone) {
+  const auto remains = [&](const Copy& copy) {
+    return (copy.complete || copy.serves) && !copy.lost && std::ranges::count(gone, copy.ost) == 0;
+  };
+  return countFragments(fragmentHolders(status, group), remains) < codeOf(group).data;
+}
+
 Test makeOnlyOn(const std::string& value, const FindContext& context) {
   const auto wanted = parseIndexList(value, context.ostIndex);
   if (wanted.empty()) return nullptr;
@@ -129,6 +139,8 @@ Test makeOnlyOn(const std::string& value, const FindContext& context) {
     auto osts = ostsOf(status, chain);
     if (osts.empty()) return std::nullopt;
     auto isWanted = [&](uint32_t ost) { return std::ranges::count(wanted, ost) != 0; };
+    if (isParityGroup(chain))
+      return std::ranges::any_of(osts, isWanted) && isUndecodable(*status, chain, wanted);
     return std::erase_if(osts, isWanted) != 0 &&
            std::ranges::all_of(osts, [&](uint32_t ost) { return isLostOst(*status, ost); });
   });
@@ -172,6 +184,17 @@ Test makeCopies(const std::string& value, const FindContext&) {
     uint32_t copies = layout == nullptr ? 0 : fewestCopies(file, *layout);
     if (copies == 0) return std::nullopt;
     return bound->admits(copies);
+  };
+}
+
+Test makeParity(const std::string& value, const FindContext&) {
+  const auto code = tiering::parseCodeChoice(value);
+  if (!code) return nullptr;
+  return [code](const Candidate& file) -> std::optional<bool> {
+    if (file.type != DT_REG && file.type != DT_DIR) return false;
+    const Layout* layout = file.layout();
+    if (layout == nullptr) return std::nullopt;
+    return *code == (file.type == DT_DIR ? layout->parity : layout->code);
   };
 }
 
@@ -224,6 +247,7 @@ const std::pair<std::string_view, MakeTest> kTests[] = {
     {"only-on", makeOnlyOn},
     {"chain", makeChain},
     {"copies mirror-count N", makeCopies},
+    {"parity", makeParity},
     {"stripe-count c", makeStripeCount},
     {"stripe-size S", makeStripeSize},
     {"pool", makePool},
@@ -311,6 +335,7 @@ Test lostData() {
     const ClusterStatus* status = file.cluster();
     auto osts = ostsOf(status, chain);
     if (status == nullptr || osts.empty()) return std::nullopt;
+    if (isParityGroup(chain)) return isUndecodable(*status, chain, {});
     return std::ranges::all_of(osts, [&](uint32_t ost) { return isLostOst(*status, ost); });
   });
 }

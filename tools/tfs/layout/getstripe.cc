@@ -158,6 +158,7 @@ Print a single field (for a composite layout, from the last component that has o
   -F, --fid              -m, --mdt-index        -N, --copies, --mirror-count
       --component-count  -I, --component-id         --component-flags
       --component-start  -E, --component-end
+      --parity           the code of an encoded file, a directory's setting, or none
 
 Select components (attach the value to the option):
   -I2, --component-id=2      --component-flags=init      (or ^init)

@@ -70,6 +70,7 @@ OptionTable getstripeOptions(GetstripeRequest& request, Modes& modes) {
           {"fid", 'F', field(kFieldFid)},
           {"mdt mdt-index mdt_index", "mM", request.mdtIndex},
           {"copies mirror-count", 'N', field(kFieldMirrorCount)},
+          {"parity", 0, field(kFieldParity)},
           {"component-count comp-count", 0, field(kFieldComponentCount)},
           {"component-id comp-id", 'I',
            filter(kFieldComponentId, takeComponentId, selection.componentId), optional_argument},

@@ -11,6 +11,7 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "striping/layout.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -27,6 +28,16 @@ int64_t headOf(const Striped& striped, ChainId chain) {
 std::vector<Copy> replicasOf(const Striped& striped, ChainId chain) {
   const ChainRow* row = striped.cluster == nullptr ? nullptr : findChain(*striped.cluster, chain);
   return row == nullptr ? std::vector<Copy>() : copiesIn(*striped.cluster, *row);
+}
+
+// Only for a member of a parity group that replicasOf() has returned.
+uint32_t fragmentOn(const Striped& striped, ChainId group, uint32_t ost) {
+  const auto& members = findChain(*striped.cluster, group)->members;
+  return std::ranges::find(members, ost, &ChainMember::ost)->fragment;
+}
+
+nlohmann::json codeOrNull(ParityCode code) {
+  return code ? nlohmann::json(codeName(code)) : nlohmann::json();
 }
 
 // A name in a YAML flow mapping.
@@ -116,7 +127,7 @@ void Formatter::field(uint32_t which, const char* label, const std::string& valu
   if (!wantsOnly(which)) {
     std::string name = std::string(striped_.isDirectory ? "" : "lmm_") + label + ":";
     // Values are aligned as if every name had the prefix's length more or less.
-    out_ += space_ + fmt::format("{:<{}}", name, striped_.isDirectory ? 15 : 19);
+    out_ += space_ + fmt::format("{:<{}}", name + " ", striped_.isDirectory ? 15 : 19);
   }
   out_ += value;
   separator_ = striped_.isDirectory && !selection_.yaml ? " " : "\n";
@@ -170,8 +181,14 @@ void Formatter::stripeBlock(size_t index, bool composite) {
     field(kFieldStripeOffset, "stripe_offset",
           unset ? "-1" : this->index(shownOffset(striped_, component)));
   if (!component.pool.empty() && !unset) field(kFieldPool, "pool", component.pool);
-  if (!unset && !component.isOnMdt() && (component.copies != 0 || copies(component) > 1))
-    field(kFieldMirrorCount, "copies", std::to_string(copies(component)));
+  const Layout& layout = striped_.layout;
+  if (!unset && !component.isOnMdt()) {
+    if (layout.isEncoded())
+      field(kFieldParity, "parity", codeName(layout.code));
+    else if (component.copies != 0 || copies(component) > 1)
+      field(kFieldMirrorCount, "copies", std::to_string(copies(component)));
+    if (layout.parity) field(kFieldParity, "parity_when_cold", codeName(layout.parity));
+  }
   if (!separator_.empty()) out_ += "\n";
   if (wants(kFieldObjects) && !unset) objects(index, composite);
   bool bare = (selection_.fields & (selection_.fields - 1)) == 0 && !wants(kFieldObjects);
@@ -200,10 +217,13 @@ uint32_t Formatter::mirrorCount() const {
 // One text for each copy.
 std::vector<std::string> Formatter::replicaFields(ChainId chain) const {
   std::vector<std::string> texts;
-  for (const Copy& copy : replicasOf(striped_, chain))
+  for (const Copy& copy : replicasOf(striped_, chain)) {
     texts.push_back(fmt::format("ost: {}, node: {}, rack: {}, state: {}{}", index(copy.ost),
                                 yamlName(copy.node), yamlName(copy.rack), copy.state,
                                 copy.leaving ? ", leaving: true" : ""));
+    if (isParityGroup(chain))
+      texts.back() += fmt::format(", fragment: {}", fragmentOn(striped_, chain, copy.ost));
+  }
   if (texts.empty()) texts.push_back("state: unknown");
   return texts;
 }
@@ -316,7 +336,8 @@ void Formatter::composite() {
     componentHead(i);
     bool headOnly =
         (selection_.fields & (kFieldStripeCount | kFieldStripeSize | kFieldStripeOffset |
-                              kFieldPool | kFieldObjects | kFieldPattern | kFieldFid)) == 0;
+                              kFieldPool | kFieldObjects | kFieldPattern | kFieldFid |
+                              kFieldParity)) == 0;
     if (!headOnly || selection_.verbose || before == out_.size()) stripeBlock(i, true);
   }
 }
@@ -324,6 +345,12 @@ void Formatter::composite() {
 std::string Formatter::format() {
   const auto& components = striped_.layout.components;
   if (components.empty() || !isSelected(striped_, selection_)) return {};
+  if (wantsOnly(kFieldParity)) {
+    ParityCode code = striped_.isDirectory ? striped_.layout.parity : striped_.layout.code;
+    if (selection_.raw && striped_.inherited) code = {};
+    path();
+    return out_ + (code ? codeName(code) : "none") + "\n";
+  }
   constexpr uint32_t kComponentFields = kFieldComponentCount | kFieldComponentId |
                                         kFieldComponentFlags | kFieldComponentStart |
                                         kFieldComponentEnd;
@@ -350,7 +377,10 @@ nlohmann::json objectJson(const Striped& striped, size_t index, uint32_t stripe)
   if (!isReplicated(chain)) return shown;
   shown["chain"] = chainName(chain);
   shown["replicas"] = nlohmann::json::array();
-  for (const Copy& copy : replicasOf(striped, chain)) shown["replicas"].push_back(copyJson(copy));
+  for (const Copy& copy : replicasOf(striped, chain)) {
+    auto& member = shown["replicas"].emplace_back(copyJson(copy));
+    if (isParityGroup(chain)) member["fragment"] = fragmentOn(striped, chain, copy.ost);
+  }
   return shown;
 }
 
@@ -440,6 +470,8 @@ nlohmann::json stripedJson(const Striped& striped) {
   nlohmann::json shown = {{"path", striped.path},
                           {"type", striped.isDirectory ? "directory" : "file"},
                           {"fid", fileFid(striped.inode)},
+                          {"parity", codeOrNull(striped.layout.code)},
+                          {"parity_when_cold", codeOrNull(striped.layout.parity)},
                           {"components", components}};
   if (striped.isDirectory)
     shown["inherited"] = striped.inherited;

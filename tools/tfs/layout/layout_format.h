@@ -28,7 +28,8 @@ enum Field : uint32_t {
   kFieldComponentEnd = 1 << 11,
   kFieldMirrorCount = 1 << 12,
   kFieldMirrorId = 1 << 13,
-  kFieldFid = 1 << 14,
+  kFieldParity = 1 << 14,
+  kFieldFid = 1 << 15,
 };
 inline constexpr uint32_t kFieldsDefault = kFieldFid - 1;
 

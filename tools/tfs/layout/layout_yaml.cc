@@ -13,6 +13,7 @@
 #include "tfs/cli/command.h"
 #include "tfs/cli/input_text.h"
 #include "tfs/layout/yaml_tree.h"
+#include "tiering/parity_rule.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -24,8 +25,9 @@ constexpr const char* kExpected = "expected the output of 'getstripe --yaml -d P
 // Keys are listed without the prefix "lmm_", which only files have. Any other key is an error, so
 // that a misspelled one cannot go unnoticed.
 const std::set<std::string> kComponentKeys = {
-    "stripe_count", "stripe_size", "stripe_offset",       "pattern",           "pool",
-    "copies",       "lcme_flags",  "lcme_extent.e_start", "lcme_extent.e_end", "extension_size"};
+    "stripe_count", "stripe_size",     "stripe_offset",       "pattern",           "pool",
+    "copies",       "lcme_flags",      "lcme_extent.e_start", "lcme_extent.e_end", "extension_size",
+    "parity",       "parity_when_cold"};
 const std::set<std::string> kHeaderKeys = {"lcm_mirror_count", "lcm_entry_count", "components"};
 const std::set<std::string> kStateKeys = {
     "magic",       "seq",       "object_id",      "fid",
@@ -69,6 +71,7 @@ class TemplateReader {
     if (error_.empty()) chooseSections();
     Layout layout;
     if (error_.empty()) layout = joinMirrors();
+    if (error_.empty()) layout.parity = readParity();
     if (!error_.empty()) return {error_, {}};
     return {{}, std::move(layout)};
   }
@@ -186,6 +189,21 @@ class TemplateReader {
     }
     if (const YamlNode* copies = section.find("copies"))
       component.copies = static_cast<uint8_t>(number(*copies, kCopiesMax));
+  }
+
+  // The code of an encoded file becomes the setting, unless it has one.
+  ParityCode readParity() {
+    ParityCode code;
+    for (const char* key : {"parity", "parity_when_cold"}) {
+      for (const Section& section : sections_) {
+        const YamlNode* node = section.find(key);
+        if (node == nullptr) continue;
+        const auto choice = tiering::parseCodeChoice(node->text);
+        if (!choice) failValue(*node, tiering::kCodeChoices);
+        code = choice.value_or(code);
+      }
+    }
+    return code;
   }
 
   Component readComponent(const Section& section, uint64_t previousEndBytes) {

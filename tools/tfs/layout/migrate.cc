@@ -54,7 +54,7 @@ int migrate(const std::string& start, const NameMigration& request) {
 // For an unrecognized option: true if `lfs migrate` uses it to restripe a file.
 bool isLayoutOption(const std::string& word) {
   return word.starts_with("--stripe") || word.starts_with("--pool") || word.starts_with("--ost") ||
-         word.starts_with("--comp");
+         word.starts_with("--comp") || word.starts_with("--parity");
 }
 
 int runMigrate(int argc, char** argv) {
@@ -93,6 +93,8 @@ The new layout (see 'tfs help setstripe'):
   -o, --ost LIST           use exactly these OSTs
   -p, --pool NAME          use only OSTs in this pool; 'none' leaves the present pool
       --copies N           keep N copies of the data, 1 to 3
+      --parity CODE        encode files of 16 MiB or more as 4+2 or 6+3; 'none' gives them their
+                           copies back, as --copies does. Otherwise encoded files stay encoded
   -E, --component-end END  start a component that ends at offset END
       --copy=PATH          use the layout of PATH
   -y, --yaml=FILE          use the layout that 'getstripe --yaml -d' has printed into FILE
@@ -125,6 +127,7 @@ Examples:
   tfs migrate -c 8 /mnt/trainfs/corpus.bin         restripe a file over 8 OSTs
   tfs migrate -p cold -W 200 /mnt/trainfs/run41    move a tree to pool cold at 200 MiB/s
   tfs migrate --to-node gpu07 /mnt/trainfs/shards  bring a copy to the node of a job
+  tfs migrate --parity 4+2 /mnt/trainfs/run40      store a tree in half the space of 3 copies
   tfs migrate -m 1 /mnt/trainfs/run42              move directory entries to MDT 1
 )",
                           runMigrate};

@@ -9,12 +9,15 @@
 #include <filesystem>
 
 #include "admin/cluster/chains.h"
+#include "admin/cluster/mount_attributes.h"
 #include "striping/layout.h"
 #include "striping/pools.h"
+#include "tfs/access/parity_groups.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/layout_yaml.h"
 #include "tfs/layout/setstripe_options.h"
+#include "tfs/move/target_layout.h"
 #include "tree/layout_xattr.h"
 
 namespace trainfs::tfs {
@@ -78,6 +81,41 @@ int setOn(const std::string& path, const SetstripeRequest& request) {
   return applyLayout(path, request.layout);
 }
 
+// What new files get in `path`, or in its directory if it is not one.
+Result<Layout> presentDefault(const std::string& path) {
+  std::error_code ignored;
+  std::string directory = path;
+  if (!std::filesystem::is_directory(path, ignored))
+    directory = std::filesystem::path(path).parent_path().string();
+  if (directory.empty()) directory = ".";
+  auto layout = readLayout(directory);
+  const bool inherits = layout.errnoOrZero() == ENODATA || (layout && layout->components.empty());
+  return inherits ? readDefaultLayout(directory) : layout;
+}
+
+// --parity alone keeps the striping.
+int setWithParity(const std::string& path, SetstripeRequest request) {
+  struct stat file{};
+  const bool isFile = stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode);
+  if (request.parity && isFile && file.st_size != 0)
+    return failure(kSetstripeName, "'" + path + "' has data; use 'tfs migrate --parity'", EEXIST);
+  Layout& layout = request.layout;
+  if (request.parity && layout.components.empty()) {
+    auto present = isFile ? readLayout(path) : Result<Layout>(Errno(ENODATA));
+    if (!present || present->components.empty()) present = presentDefault(path);
+    if (!present) return failSetstripe(path, present.error().code());
+    layout = isFile ? presentShape(*present) : *present;
+  }
+  layout.parity = request.parity.value_or(layout.parity);
+  if (!layout.parity || layout.components.empty()) return setOn(path, request);
+  // Without a status, the MDS still refuses the code, but gives no reason.
+  if (const auto status = askClusterAt(path); status.error.empty())
+    if (const auto refusal = checkCodeInPool(status, layout.parity, layout.components.back().pool))
+      return failure(kSetstripeName, "setstripe error for '" + path + "': " + refusal.message,
+                     refusal.code);
+  return setOn(path, request);
+}
+
 // True if a full OST has split a component. Components with named OSTs are never split.
 bool wasSplit(const Layout& layout) {
   auto namesOsts = [](const Component& component) {
@@ -109,6 +147,7 @@ int copyLayout(SetstripeRequest& request) {
     component.exists.clear();
   }
   if (wasSplit(*source)) request.layout = striping::shapeOf(*source);
+  if (source->isEncoded()) request.layout = templateShape(*source);
   return 0;
 }
 
@@ -120,7 +159,7 @@ int runSetstripe(int argc, char** argv) {
   if (!request.yamlFrom.empty())
     if (int code = loadLayoutYaml(kSetstripeName, request.yamlFrom, request.layout); code != 0)
       return code;
-  return firstErrorOf(request.paths, [&](auto& path) { return setOn(path, request); });
+  return firstErrorOf(request.paths, [&](auto& path) { return setWithParity(path, request); });
 }
 
 constexpr const char* kSetstripeHelp =
@@ -139,6 +178,8 @@ for new files in it.
       --copies N         keep N copies of the data on different nodes, 1 to 3 (default: that of
                          the pool, or else of the file system)
   -N, --mirror-count N   the same, as in lfs; -N -N also means two copies
+      --parity CODE      have the manager encode files of 16 MiB or more once they are cold: 4+2,
+                         6+3 or none. Without other options, the striping stays as it is
   -E, --component-end END
                          start a component that ends at offset END (256M, 1G, or -1 for the end
                          of the file). The options up to the next -E apply to it. Later
@@ -153,6 +194,7 @@ for new files in it.
 Examples:
   tfs setstripe -c 4 -S 1M /mnt/trainfs/checkpoints     stripe new files over 4 OSTs
   tfs setstripe --copies 1 /mnt/trainfs/scratch         do not replicate new files
+  tfs setstripe --parity 4+2 /mnt/trainfs/shards        encode new files once they are cold
   tfs setstripe -c -1 /mnt/trainfs/corpus.bin           stripe one large file over all OSTs
   tfs setstripe -E 64M -c 1 -E -1 -c 8 /mnt/trainfs     small files on one OST, large ones on more
   tfs setstripe -E 64K -L mdt -E -1 /mnt/trainfs/labels  store small files on the MDT

@@ -8,6 +8,7 @@
 #include "admin/output/sizes.h"
 #include "striping/layout.h"
 #include "tfs/cli/input_text.h"
+#include "tiering/parity_rule.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -45,6 +46,7 @@ class SetstripeParser {
   std::string takeMode(const std::string& value);
   std::string takeCopies(const std::string& value);
   std::string takeMirror(const std::string& value);
+  std::string takeParity(const std::string& value);
   std::string finishComponent();
   std::string finishMirror();
   std::string finish();
@@ -164,6 +166,12 @@ std::string SetstripeParser::takeCopies(const std::string& value) {
   return parseCopies(value, current_.copies);
 }
 
+std::string SetstripeParser::takeParity(const std::string& value) {
+  request_.parity = tiering::parseCodeChoice(value);
+  if (request_.parity) return {};
+  return "invalid code '" + value + "' for --parity: expected " + tiering::kCodeChoices;
+}
+
 // A first -N that follows -E cannot start a mirror, so it means --copies.
 std::string SetstripeParser::takeMirror(const std::string& value) {
   if (openMirrors_ == 0 && current_.end)
@@ -217,6 +225,7 @@ OptionTable SetstripeParser::options() {
           {"yaml", 'y', into(request_.yamlFrom, "option '--yaml' needs a file")},
           {"mode", 0, with(&SetstripeParser::takeMode)},
           {"copies", 0, with(&SetstripeParser::takeCopies)},
+          {"parity", 0, with(&SetstripeParser::takeParity)},
           {"mirror-count", 'N', with(&SetstripeParser::takeMirror), kOptionalNumber},
           {"overstripe-count", 'C',
            refusal("overstriping (-C) is not supported: a file has one stripe per OST")},
@@ -282,6 +291,7 @@ std::string SetstripeParser::finish() {
     return "can't specify --yaml with -c, -S, -i, -o, -p, -E, -N, -d, --copies or --copy";
   if (request_.remove && (asked || !request_.copyFrom.empty()))
     return "option -d is mutually exclusive with -c, -S, -i, -o, -p, -E, -N, --copies and --copy";
+  if (request_.remove && request_.parity) return "option -d is mutually exclusive with --parity";
   if (!request_.copyFrom.empty() && asked)
     return "can't specify --copy with -c, -S, -i, -o, -p, -E, -N or --copies";
   if (openMirrors_ != 0) {

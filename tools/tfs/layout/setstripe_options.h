@@ -3,6 +3,7 @@
 
 #include <sys/types.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,7 @@ struct SetstripeRequest : ParsedOptions {
   std::string copyFrom;  // --copy: the layout of this path
   std::string yamlFrom;  // --yaml: the layout in this template
   Layout layout;         // no components: nothing was asked for but the default
+  std::optional<ParityCode> parity;  // --parity, which is not in `layout`; empty for "none"
   mode_t mode = 0666;    // of a new file, before the umask
   std::vector<std::string> paths;
 };

@@ -6,11 +6,13 @@
 #include <array>
 #include <nlohmann/json.hpp>
 #include <set>
+#include <utility>
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "striping/layout.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -37,6 +39,38 @@ std::string copiesText(const std::vector<Copy>& copies) {
   return text.empty() ? "no copy is available" : text;
 }
 
+LocatedStripe locateStripe(uint32_t index, uint64_t bytes, ChainId chain,
+                           const ClusterStatus& status) {
+  if (!isParityGroup(chain))
+    return {.index = index, .bytes = bytes, .copies = servingCopies(status, chain)};
+  auto holders = fragmentHolders(status, chain);
+  std::erase_if(holders, [](const FragmentHolder& each) { return !each.copy.serves; });
+  return {.index = index, .bytes = bytes, .code = codeOf(chain), .fragments = std::move(holders)};
+}
+
+std::string stripeText(const LocatedStripe& stripe) {
+  if (!stripe.code) return copiesText(stripe.copies);
+  std::string text = "encoded as " + codeName(stripe.code) + ", so no node is local";
+  for (const auto& [fragment, copy] : stripe.fragments) {
+    const std::string part =
+        fragment < stripe.code.data
+            ? fmt::format("MiB {} of every {}", fragment, uint32_t{stripe.code.data})
+            : "parity";
+    text += fmt::format("\n      fragment {} ({}): OST {}", fragment, part, copy.ost);
+    if (!copy.node.empty()) text += " on " + copiesText({copy});
+  }
+  return text;
+}
+
+void addFragmentsJson(const LocatedStripe& stripe, nlohmann::json& shown) {
+  shown["parity"] = codeName(stripe.code);
+  shown["unit_size"] = kParityUnitBytes;
+  shown["fragments"] = nlohmann::json::array();
+  for (const auto& [fragment, copy] : stripe.fragments)
+    shown["fragments"].push_back(
+        {{"fragment", fragment}, {"ost", copy.ost}, {"node", copy.node}, {"rack", copy.rack}});
+}
+
 nlohmann::json rangeJson(const LocatedRange& range) {
   constexpr std::array<const char*, 4> kKindNames = {"ost", "mdt", "hole", "released"};
   std::set<std::string> nodes, racks;
@@ -50,6 +84,7 @@ nlohmann::json rangeJson(const LocatedRange& range) {
     }
     stripes.push_back(
         {{"index", stripe.index}, {"bytes", stripe.bytes}, {"copies", std::move(copies)}});
+    if (stripe.code) addFragmentsJson(stripe, stripes.back());
   }
   return {{"start", range.startBytes},
           {"end", range.endBytes},
@@ -88,7 +123,7 @@ LocatedFile locateFile(std::string path, uint64_t sizeBytes, const Layout& layou
     for (uint32_t stripe = 0; stripe < component.chains.size(); ++stripe) {
       if (stripe < component.exists.size() && !component.exists[stripe]) continue;
       if (const uint64_t bytes = striping::objectSize(layout, number, stripe, sizeBytes))
-        range.stripes.push_back({stripe, bytes, servingCopies(status, component.chains[stripe])});
+        range.stripes.push_back(locateStripe(stripe, bytes, component.chains[stripe], status));
     }
     if (range.stripes.empty()) {
       range.kind = component.isOnMdt() ? LocatedRange::Kind::kMdt : LocatedRange::Kind::kHole;
@@ -111,13 +146,13 @@ std::string locatedText(const LocatedFile& file) {
     } else if (range.kind != LocatedRange::Kind::kOst) {
       text += range.kind == LocatedRange::Kind::kMdt ? "on the MDT\n" : "hole\n";
     } else if (range.stripes.front().bytes == range.endBytes - range.startBytes) {
-      text += copiesText(range.stripes.front().copies) + "\n";
+      text += stripeText(range.stripes.front()) + "\n";
     } else {
       text += fmt::format("{} stripes, stripe size {}\n", range.stripeCount,
                           formatBytes(range.stripeBytes));
       for (const auto& stripe : range.stripes)
         text += fmt::format("    stripe {}, {}: {}\n", stripe.index, formatBytes(stripe.bytes),
-                            copiesText(stripe.copies));
+                            stripeText(stripe));
     }
   }
   return text;

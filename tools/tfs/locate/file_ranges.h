@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "admin/cluster/chains.h"
+#include "tfs/access/parity_groups.h"
 
 namespace trainfs::tfs {
 
@@ -13,6 +14,9 @@ struct LocatedStripe {
   uint32_t index = 0;
   uint64_t bytes = 0;
   std::vector<Copy> copies;  // only those that serve reads now
+  // An encoded stripe has no copies: no node has enough of it to be worth reading there.
+  ParityCode code = {};
+  std::vector<FragmentHolder> fragments = {};  // only those that serve reads now
 };
 
 struct LocatedRange {

@@ -21,7 +21,7 @@ Result<Layout> readTemplate(const std::string& path) {
   auto layout = readLayout(path);
   if (!layout && layout.error() == Errno(ENODATA)) layout = readDefaultLayout(path);
   if (!layout) return layout;
-  return presentShape(*layout);
+  return templateShape(*layout);
 }
 
 // Takes only regular files: a directory that `find` has matched does not stand for its tree.

@@ -77,6 +77,7 @@ MigrateRequest parseMigrate(int argc, char** argv) {
   change.scope = scopeOf(parsed);
   change.hasStripeSize = parsed.has("stripe-size");
   change.hasPool = parsed.has("pool");
+  change.parity = parsed.parity;
   change.layout = std::move(parsed.layout);
   // "-c 0", "-S 0" and "-p none" ask for defaults, so they leave the parser without a layout.
   if (change.layout.components.empty() &&
@@ -88,6 +89,8 @@ MigrateRequest parseMigrate(int argc, char** argv) {
   if (!request.hasStopped()) request.error = checkPathSources(request);
   if (request.error.empty() && !change.node.empty() && !change.rack.empty())
     request.error = "options --to-node and --to-rack are mutually exclusive";
+  if (request.error.empty() && change.parity && *change.parity && !change.isOnlyOfPool())
+    request.error = "of the layout options, only -p can be combined with a code for --parity";
   return request;
 }
 

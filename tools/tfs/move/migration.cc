@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <list>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -17,9 +18,12 @@
 #include "admin/output/sizes.h"
 #include "striping/layout_text.h"
 #include "striping/pools.h"
+#include "tfs/access/parity_groups.h"
+#include "tfs/move/file_plan.h"
 #include "tfs/move/file_set.h"
 #include "tfs/move/migration_report.h"
 #include "tfs/move/space_need.h"
+#include "tiering/parity_rule.h"
 #include "tree/layout_xattr.h"
 #include "tree/mount_job.h"
 
@@ -83,11 +87,29 @@ std::string checkChange(const LayoutChange& change, const ClusterStatus& status)
   return wrong.empty() ? checkCopies(status, change.layout) : wrong;
 }
 
+client::MoveJobKind jobKindOf(const Migration& migration, bool encodes) {
+  using enum client::MoveJobKind;
+  if (encodes) return migration.dryRun ? kEncodeDryRun : kEncode;
+  if (migration.dryRun) return kDryRun;
+  return migration.block ? kBlockingMove : kMove;
+}
+
+std::string whyNotEncoded(const JobState& state, bool hasMovedOthers) {
+  if (state.error == EMLINK)
+    return "it shares its data with snapshots or clones, so only root can encode it";
+  if (state.error == ETXTBSY) return "it is open for writing; encode it once it is closed";
+  if (state.error != ENOSPC || !hasMovedOthers) return state.message;
+  return (state.message.empty() ? "not enough space" : state.message) +
+         "; if recovery checkpoints are on, they keep the replaced copies until the next one, so "
+         "run the command again after that";
+}
+
 class Migrator {
  public:
   explicit Migrator(const Migration& migration)
       : migration_(migration), failures_(migration.command) {
     totals_.dryRun = migration.dryRun;
+    totals_.encodes = static_cast<bool>(migration.change.parity.value_or(ParityCode{}));
   }
 
   int run() {
@@ -120,10 +142,19 @@ class Migrator {
     Clock::time_point since = {};  // when it started; if it is not running, when it may start
     uint64_t plannedBytes = 0, bytes = 0;
     int setbacks = 0;
+    bool encodes = false;
+    int64_t savedBytes = 0;
   };
 
-  bool isSkipped(const Layout& present, const Layout& target, const FileSet& set) const {
-    return !migration_.force && isInPlace(present, target, migration_.change, set.status());
+  // What the first walk finds out about one file system.
+  struct Needs {
+    SpaceNeed space;
+    std::set<std::pair<std::string, ParityCode>> codes = {};  // with their pools
+  };
+
+  FilePlan planOf(const Layout& present, FileExtent extent, FileSet& set) const {
+    set.refreshFor(present);
+    return planFor(present, extent.sizeBytes, migration_.change, migration_.force, set.status());
   }
 
   // Refuses what cannot succeed before anything moves, and adds up the work.
@@ -140,21 +171,27 @@ class Migrator {
       return refuse(EROFS, {});
     if (const auto wrong = checkChange(migration_.change, set.status()); !wrong.empty())
       return refuse(EINVAL, wrong);
-    SpaceNeed need(migration_.change, set.status());
-    set.walk([&](const FoundFile& file) { survey(set, file, need); }, nullptr);
+    Needs needs{.space = SpaceNeed(migration_.change, set.status())};
+    set.walk([&](const FoundFile& file) { survey(set, file, needs); }, nullptr);
+    for (const auto& [pool, code] : needs.codes)
+      if (const auto refusal = checkCodeInPool(set.status(), code, pool))
+        return refuse(refusal.code, refusal.message + "; nothing was moved");
+    const SpaceNeed& need = needs.space;
     spareBytes_ = std::min(spareBytes_, need.spareBytes());
     const auto shortage = need.shortage();
     return shortage.empty() || refuse(ENOSPC, shortage + "; nothing was moved");
   }
 
   // Errors are left for the second walk to report.
-  void survey(FileSet& set, const FoundFile& file, SpaceNeed& need) {
+  void survey(FileSet& set, const FoundFile& file, Needs& needs) {
     const auto present = readLayout(file.reachable, file.isNamed);
     if (!present || present->released) return;
-    set.refreshFor(*present);
-    const auto target = targetFor(*present, migration_.change, set.status());
-    if (!target.error.empty() || isSkipped(*present, target.layout, set)) return;
-    need.add(*present, target.layout, extentOf(file.status));
+    const auto plan = planOf(*present, extentOf(file.status), set);
+    if (!plan.hasWork()) return;
+    const ParityCode code =
+        plan.kind == FilePlan::Kind::kEncode ? plan.target.parity : ParityCode{};
+    if (code) needs.codes.emplace(plan.pool(), code);
+    needs.space.add(*present, plan.target, extentOf(file.status), code);
     ++totals_.plannedFiles;
     totals_.plannedBytes += bytesToCopy(*present, extentOf(file.status));
   }
@@ -217,21 +254,22 @@ class Migrator {
       ++totals_.releasedFiles;
       return true;
     }
-    task.set.refreshFor(*present);
-    const auto target = targetFor(*present, migration_.change, task.set.status());
-    if (!target.error.empty()) return fail(EINVAL, target.error);
-    if (isSkipped(*present, target.layout, task.set)) {
-      ++totals_.skippedFiles;
+    const auto plan = planOf(*present, task.extent, task.set);
+    if (!plan.error.empty()) return fail(EINVAL, plan.error);
+    if (!plan.hasWork()) {
+      ++(plan.kind == FilePlan::Kind::kTooSmall ? totals_.smallFiles : totals_.skippedFiles);
       return true;
     }
-    using enum client::MoveJobKind;
-    client::MoveJobRequest request{.kind = migration_.dryRun  ? kDryRun
-                                           : migration_.block ? kBlockingMove
-                                                              : kMove,
+    task.encodes = plan.kind == FilePlan::Kind::kEncode;
+    task.savedBytes = task.encodes && !present->isEncoded()
+                          ? tiering::bytesSavedBy(plan.target.parity, *present,
+                                                  task.extent.sizeBytes, task.extent.usedBytes)
+                          : 0;
+    client::MoveJobRequest request{.kind = jobKindOf(migration_, task.encodes),
                                    .generation = present->generation,
                                    .bytesPerSecond = migration_.bytesPerSecond,
                                    .rateGroup = ownRateGroup()};
-    if (!request.layout.assign(striping::formatLayout(target.layout)) ||
+    if (!request.layout.assign(striping::formatLayout(plan.target)) ||
         !request.node.assign(migration_.change.node) ||
         !request.rack.assign(migration_.change.rack))
       return fail(E2BIG, "the new layout is too long; name fewer OSTs");
@@ -257,8 +295,13 @@ class Migrator {
       return retry(task, kSpaceReportDelay);
     }
     doneBytes_ += task.plannedBytes;
+    if (task.encodes && (state.error == EALREADY || state.error == EDOM)) {
+      ++(state.error == EDOM ? totals_.smallFiles : totals_.skippedFiles);
+      return true;
+    }
     if (state.error != 0) {
-      failures_.add(task.path, state.error, state.message);
+      failures_.add(task.path, state.error,
+                    task.encodes ? whyNotEncoded(state, totals_.movedFiles != 0) : state.message);
       // No further file can succeed without the mount.
       if (state.error == ESHUTDOWN || state.error == ENOTCONN || state.error == ECONNABORTED) {
         report();
@@ -268,6 +311,8 @@ class Migrator {
     }
     const uint64_t bytes = migration_.dryRun ? task.plannedBytes : task.bytes;
     ++totals_.movedFiles;
+    totals_.encodedFiles += task.encodes ? 1 : 0;
+    totals_.savedBytes += task.savedBytes;
     totals_.copiedBytes += bytes;
     if (!migration_.dryRun) spaceReturnsUntil_ = Clock::now() + kSpaceReturnMax;
     if ((migration_.verbose || migration_.dryRun) && !migration_.json && !migration_.quiet) {

@@ -1,6 +1,7 @@
 #include "tfs/move/migration_report.h"
 
 #include <cmath>
+#include <cstdlib>
 #include <nlohmann/json.hpp>
 
 #include "admin/output/counts.h"
@@ -26,11 +27,18 @@ std::string progressBar(const MigrationTotals& totals, uint64_t doneBytes) {
 }
 
 std::string summaryText(const MigrationTotals& totals) {
-  std::string text = (totals.dryRun ? "would move " : "moved ") +
-                     counted(totals.movedFiles, "file") + " (" + formatBytes(totals.copiedBytes) +
-                     ")";
+  const char* done = totals.encodes ? "encoded " : "moved ";
+  const char* planned = totals.encodes ? "would encode " : "would move ";
+  std::string text = (totals.dryRun ? planned : done) + counted(totals.movedFiles, "file") + " (" +
+                     formatBytes(totals.copiedBytes) + ")";
+  if (totals.savedBytes != 0)
+    text += (totals.savedBytes > 0 ? ", saving " : ", at a cost of ") +
+            formatBytes(static_cast<uint64_t>(std::abs(totals.savedBytes)));
   if (totals.skippedFiles != 0)
-    text += ", " + std::to_string(totals.skippedFiles) + " already in place";
+    text += ", " + std::to_string(totals.skippedFiles) +
+            (totals.encodes ? " already encoded" : " already in place");
+  if (totals.smallFiles != 0)
+    text += ", " + std::to_string(totals.smallFiles) + " skipped as smaller than 16 MiB";
   if (totals.releasedFiles != 0)
     text += ", " + std::to_string(totals.releasedFiles) + " released and not moved";
   if (totals.failures != 0) text += ", " + std::to_string(totals.failures) + " failed";
@@ -38,14 +46,20 @@ std::string summaryText(const MigrationTotals& totals) {
 }
 
 std::string summaryJson(const MigrationTotals& totals) {
-  return jsonLine({{"dry_run", totals.dryRun},
-                   {"interrupted", totals.interrupted},
-                   {"files_moved", totals.movedFiles},
-                   {"files_skipped", totals.skippedFiles},
-                   {"files_released", totals.releasedFiles},
-                   {"failures", totals.failures},
-                   {"bytes_copied", totals.copiedBytes},
-                   {"seconds", std::round(totals.seconds * 1000) / 1000}});
+  nlohmann::json summary = {{"dry_run", totals.dryRun},
+                            {"interrupted", totals.interrupted},
+                            {"files_moved", totals.movedFiles},
+                            {"files_skipped", totals.skippedFiles},
+                            {"files_released", totals.releasedFiles},
+                            {"failures", totals.failures},
+                            {"bytes_copied", totals.copiedBytes},
+                            {"seconds", std::round(totals.seconds * 1000) / 1000}};
+  if (totals.encodes || totals.encodedFiles != 0) {
+    summary["files_encoded"] = totals.encodedFiles;
+    summary["files_too_small"] = totals.smallFiles;
+    summary["bytes_saved"] = totals.savedBytes;
+  }
+  return jsonLine(summary);
 }
 
 }  // namespace trainfs::tfs

@@ -13,6 +13,10 @@ struct MigrationTotals {
   double seconds = 0;
   bool dryRun = false, interrupted = false;
   uint64_t releasedFiles = 0;  // in trees; they are passed over
+  bool encodes = false;        // the command line names a code
+  uint64_t encodedFiles = 0;   // of movedFiles
+  uint64_t smallFiles = 0;     // too small to be encoded
+  int64_t savedBytes = 0;      // an estimate, for the files that had copies
 };
 
 // `doneBytes` is the part of plannedBytes that has been dealt with.

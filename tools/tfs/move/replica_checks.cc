@@ -14,6 +14,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
+#include "tfs/access/parity_groups.h"
 #include "tfs/move/file_set.h"
 #include "tree/layout_xattr.h"
 #include "tree/mount_job.h"
@@ -27,7 +28,7 @@ constexpr std::chrono::seconds kStatusAgeMax{5};
 constexpr std::chrono::milliseconds kVerifyProgressInterval{500}, kResyncInterval{500};
 
 // The members of any chain, also of one that is a single OST. Empty if the chain is unknown.
-std::vector<Copy> membersOf(const ClusterStatus& status, ChainId chain) {
+std::vector<Copy> copiesOnChain(const ClusterStatus& status, ChainId chain) {
   if (isReplicated(chain)) {
     const ChainRow* row = findChain(status, chain);
     return row == nullptr ? std::vector<Copy>() : copiesIn(status, *row);
@@ -39,15 +40,27 @@ std::vector<Copy> membersOf(const ClusterStatus& status, ChainId chain) {
   return {{.ost = chain.value, .state = lost ? "lost" : state, .lost = lost, .serves = up}};
 }
 
-// Empty if the chain has all its copies.
-std::string missingCopies(const std::vector<Copy>& members, ChainId chain) {
-  const auto serving = static_cast<uint32_t>(std::ranges::count_if(members, &Copy::serves));
-  if (serving >= copiesOf(chain)) return {};
-  std::string text =
-      std::to_string(serving) + " of " + std::to_string(copiesOf(chain)) + " copies available";
+// Empty if the chain has all its copies, or the parity group all its fragments.
+std::string missingCopies(const ClusterStatus& status, ChainId chain) {
+  const auto members = copiesOnChain(status, chain);
+  const bool isGroup = isParityGroup(chain);
+  const auto serving = isGroup
+                           ? countFragments(fragmentHolders(status, chain), &Copy::serves)
+                           : static_cast<uint32_t>(std::ranges::count_if(members, &Copy::serves));
+  if (serving >= membersOf(chain)) return {};
+  std::string text = std::to_string(serving) + " of " + std::to_string(membersOf(chain)) +
+                     (isGroup ? " fragments available" : " copies available");
   for (const Copy& member : members)
     if (!member.serves) text += ", OST " + std::to_string(member.ost) + " is " + member.state;
   return text;
+}
+
+bool isBeyondRepair(const ClusterStatus& status, ChainId chain) {
+  const auto members = copiesOnChain(status, chain);
+  if (members.empty()) return false;
+  if (!isParityGroup(chain)) return std::ranges::all_of(members, &Copy::lost);
+  const auto remains = [](const Copy& copy) { return !copy.lost; };
+  return countFragments(fragmentHolders(status, chain), remains) < codeOf(chain).data;
 }
 
 class Verifier {
@@ -58,11 +71,12 @@ class Verifier {
     for (FileSet& set : FileSet::of(check_.paths, failures_))
       set.walk([&](const FoundFile& file) { verify(set, file); }, &failures_);
     hideProgress();
-    if (check_.json)
-      printJsonLine({{"files_verified", verified_},
-                     {"files_released", released_},
-                     {"failures", failures_.count()},
-                     {"bytes_read", readBytes_}});
+    nlohmann::json summary = {{"files_verified", verified_},
+                              {"files_released", released_},
+                              {"failures", failures_.count()},
+                              {"bytes_read", readBytes_}};
+    if (encoded_ != 0) summary["files_encoded"] = encoded_;
+    if (check_.json) printJsonLine(summary);
     return failures_.firstError();
   }
 
@@ -76,7 +90,8 @@ class Verifier {
   void verify(FileSet& set, const FoundFile& found) {
     const auto file = found.open();
     if (!file) return failures_.add(found.path, file.error().code());
-    if (const auto layout = layoutOf(*file); layout && layout->released) {
+    const auto layout = layoutOf(*file);
+    if (layout && layout->released) {
       ++released_;
       return printVerdict(found, "released, so it has no copies here");
     }
@@ -88,6 +103,11 @@ class Verifier {
     }
     for (const Problem& problem : problems) failures_.add(found.path, problem.error, problem.text);
     if (!problems.empty()) return;
+    if (layout && layout->isEncoded()) {
+      ++encoded_;
+      printVerdict(found, "encoded; all fragments are available, and 'tfs scrub' verifies them");
+      return;
+    }
     ++verified_;
     printVerdict(found, "ok");
   }
@@ -133,9 +153,10 @@ class Verifier {
                      client::MoveJobRequest& request, Problems& problems) {
     const std::string place = "component " + std::to_string(request.component + 1) + ", stripe " +
                               std::to_string(request.stripe) + ": ";
-    const auto members = membersOf(status, chain);
-    if (const auto missing = missingCopies(members, chain); !missing.empty())
+    const auto members = copiesOnChain(status, chain);
+    if (const auto missing = missingCopies(status, chain); !missing.empty())
       problems.push_back({EHOSTDOWN, place + missing});
+    if (isParityGroup(chain)) return;
     std::optional<std::pair<uint32_t, uint64_t>> first;  // OST and checksum
     for (const Copy& member : members) {
       if (!member.serves) continue;
@@ -164,7 +185,7 @@ class Verifier {
 
   const ReplicaCheck& check_;
   Failures failures_{"mirror verify"};
-  uint64_t verified_ = 0, released_ = 0, readBytes_ = 0;
+  uint64_t verified_ = 0, released_ = 0, encoded_ = 0, readBytes_ = 0;
   Clock::time_point refreshedAt_ = Clock::now();
   Clock::time_point nextProgress_ = Clock::now() + kVerifyProgressInterval;
 };
@@ -179,8 +200,7 @@ std::map<ChainId, std::string> incompleteChains(FileSet& set, Failures& failures
     set.refreshFor(*layout);
     for (const Component& component : layout->components)
       for (const ChainId chain : component.chains)
-        if (!missingCopies(membersOf(set.status(), chain), chain).empty())
-          chains.try_emplace(chain, file.path);
+        if (!missingCopies(set.status(), chain).empty()) chains.try_emplace(chain, file.path);
   };
   set.walk(visit, &failures);
   return chains;
@@ -202,18 +222,20 @@ int awaitReplicas(const ReplicaCheck& check) {
       const bool isLate =
           check.timeoutSeconds && std::cmp_greater_equal(waited.count(), *check.timeoutSeconds);
       std::erase_if(chains, [&](const auto& entry) {
-        const auto members = membersOf(set.status(), entry.first);
-        const auto missing = missingCopies(members, entry.first);
+        const auto missing = missingCopies(set.status(), entry.first);
         if (missing.empty()) return true;
-        const bool isLost = !members.empty() && std::ranges::all_of(members, &Copy::lost);
-        if (isLost) failures.add(entry.second, EIO, "all copies of a stripe are lost");
+        const bool isLost = isBeyondRepair(set.status(), entry.first);
+        if (isLost)
+          failures.add(entry.second, EIO,
+                       isParityGroup(entry.first) ? "too many fragments of a stripe are lost"
+                                                  : "all copies of a stripe are lost");
         if (!isLost && isLate) failures.add(entry.second, ETIMEDOUT, "timed out: " + missing);
         return isLost || isLate;
       });
       if (chains.empty()) break;
       const ChainId chain = chains.begin()->first;
       showProgress("waiting for " + std::to_string(chains.size()) +
-                   " chains: " + missingCopies(membersOf(set.status(), chain), chain));
+                   " chains: " + missingCopies(set.status(), chain));
       std::this_thread::sleep_for(kResyncInterval);
       set.refresh();
     }

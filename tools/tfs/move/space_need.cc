@@ -26,12 +26,13 @@ uint64_t bytesToCopy(const Layout& layout, FileExtent file) {
   return std::min(file.usedBytes, file.sizeBytes - onMdt);
 }
 
-void SpaceNeed::add(const Layout& present, const Layout& target, FileExtent file) {
+void SpaceNeed::add(const Layout& present, const Layout& target, FileExtent file, ParityCode code) {
   std::map<Destination, uint64_t> needed;
   for (const Component& component : target.components) {
     const uint64_t bytes = componentBytes(component, file);
     if (bytes == 0) continue;
-    needed[{component.pool}] += bytes * copiesOfComponent(&status_, component);
+    needed[{component.pool}] += code ? bytes / code.data * code.fragments()
+                                     : bytes * copiesOfComponent(&status_, component);
     if (!component.ostList.empty()) needed[{component.pool, component.ostList}] += bytes;
     if (!change_.node.empty() || !change_.rack.empty()) needed[{component.pool, {}, true}] += bytes;
   }
@@ -89,7 +90,7 @@ uint64_t SpaceNeed::bytesIn(const Destination& destination, const Layout& layout
       for (const uint32_t index : ostsOf(&status_, chain)) {
         const TargetStatus* ost = findOst(status_, index);
         if (ost != nullptr && includes(destination, *ost))
-          bytes += componentBytes(component, file) / component.chains.size();
+          bytes += bytesPerMember(chain, componentBytes(component, file) / component.chains.size());
       }
   return bytes;
 }

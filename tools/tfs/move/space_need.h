@@ -24,7 +24,8 @@ class SpaceNeed {
   SpaceNeed(const LayoutChange& change, const ClusterStatus& status)
       : change_(change), status_(status) {}
 
-  void add(const Layout& present, const Layout& target, FileExtent file);
+  // With a `code`, the file is encoded in the pools of `target`.
+  void add(const Layout& present, const Layout& target, FileExtent file, ParityCode code = {});
   // Empty if the moves fit. Otherwise where space is missing, and how much.
   std::string shortage() const;
   // The least free space that any destination has left during the moves, if they run one by one.

@@ -147,11 +147,25 @@ bool isComponentInPlace(const Component& present, const Component& target,
 
 }  // namespace
 
+bool LayoutChange::isOnlyOfPool() const {
+  const auto isOpen = [](const Component& each) {
+    return each.copies == 0 && each.stripeOffset == kAnyOst;
+  };
+  return scope == Scope::kFields && !hasStripeSize && addedCopies == 0 && node.empty() &&
+         rack.empty() && std::ranges::all_of(layout.components, isOpen);
+}
+
 Layout presentShape(Layout layout) {
   for (Component& component : layout.components)
     if (component.instantiated())
       component.copies = static_cast<uint8_t>(copiesOf(component.chains.front()));
   return striping::shapeOf(layout);
+}
+
+Layout templateShape(const Layout& layout) {
+  Layout shape = presentShape(layout);
+  if (!shape.parity) shape.parity = layout.code;
+  return shape;
 }
 
 TargetLayout targetFor(const Layout& present, const LayoutChange& change,

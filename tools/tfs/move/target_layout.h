@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "admin/cluster/cluster.h"
@@ -21,16 +22,22 @@ struct LayoutChange {
   Scope scope = Scope::kFields;
   Layout layout = {};  // from the options of setstripe; no components if there were none
   bool hasStripeSize = false, hasPool = false;
-  int addedCopies = 0;               // tfs mirror; negative to remove copies
-  std::string node = {}, rack = {};  // every stripe gets a copy there
+  int addedCopies = 0;                    // tfs mirror; negative to remove copies
+  std::string node = {}, rack = {};       // every stripe gets a copy there
+  std::optional<ParityCode> parity = {};  // --parity; an empty code for "none"
 
   bool isEmpty() const {
-    return layout.components.empty() && addedCopies == 0 && node.empty() && rack.empty();
+    return layout.components.empty() && addedCopies == 0 && node.empty() && rack.empty() && !parity;
   }
+  // It names at most a pool and a code.
+  bool isOnlyOfPool() const;
 };
 
 // striping::shapeOf(), with the number of copies that the placed components really have.
 Layout presentShape(Layout layout);
+
+// The same as a template for other files. The code of an encoded file becomes the setting.
+Layout templateShape(const Layout& layout);
 
 struct TargetLayout {
   Layout layout;

@@ -3,16 +3,20 @@
 #include <cerrno>
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <set>
+#include <utility>
 
 #include "admin/cluster/chains.h"
 #include "admin/output/json_text.h"
 #include "admin/services/tier_client.h"
 #include "base/small_file.h"
 #include "tfs/access/manager_warning.h"
+#include "tfs/access/parity_groups.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/tier/tier_commands.h"
 #include "trainfs/base/values.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -44,6 +48,18 @@ void warnOfSmallPools(const std::vector<PoolTier>& tiers, const ClusterStatus& s
                                 " copies: new files get fewer there, and others cannot move there");
 }
 
+Failure checkRuleCodes(const tiering::RuleFile& file, const ClusterStatus& status) {
+  std::set<std::pair<std::string, ParityCode>> checked;
+  for (const auto& rule : file.rules.rules) {
+    for (const PoolTier& each : file.tiers) {
+      if (!rule.parity || each.tier != rule.tier || !checked.emplace(each.pool, rule.parity).second)
+        continue;
+      if (auto refusal = checkCodeInPool(status, rule.parity, each.pool)) return refusal;
+    }
+  }
+  return {};
+}
+
 // Without a mount, the pools are not checked.
 int loadInto(const Mount* mount, const std::string& path, const std::string& content, bool check) {
   ClusterStatus status;
@@ -54,6 +70,8 @@ int loadInto(const Mount* mount, const std::string& path, const std::string& con
   const std::string unchanged = check ? "" : "; the rules were not changed";
   if (!parsed.error.empty()) return failure(kTierCommand, parsed.error + unchanged, EINVAL);
   if (mount != nullptr) {
+    if (const auto refusal = checkRuleCodes(parsed.file, status))
+      return failure(kTierCommand, path + ": " + refusal.message + unchanged, refusal.code);
     warnOfMountPoints(parsed.file.rules, *mount);
     warnOfSmallPools(parsed.file.tiers, status);
   }
@@ -93,7 +111,8 @@ nlohmann::json rulesJson(const tiering::RuleFile& file) {
          {"min_size", rule.minBytes},
          {"max_size", rule.maxBytes == tiering::kAnySize ? json() : json(rule.maxBytes)},
          {"tier", tiering::nameOf(rule.tier)},
-         {"pin", rule.pin}});
+         {"pin", rule.pin},
+         {"parity", rule.parity ? json(codeName(rule.parity)) : json()}});
   const auto& policy = file.rules.policy;
   return {{"tiers", tiers},
           {"rules", rules},
