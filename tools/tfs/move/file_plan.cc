@@ -60,11 +60,11 @@ FilePlan planFor(const Layout& present, uint64_t sizeBytes, const LayoutChange& 
       targetFor(present.isEncoded() ? formerShapeToRestripe(present) : present, change, status);
   if (!target.error.empty()) return {.error = std::move(target.error)};
   // With the setting, the manager would encode the file again at once.
-  if (present.isEncoded() || change.parity)
+  if (present.isEncoded())
     target.layout.parity = {};
   else if (!isWhole)
     target.layout.parity = present.parity;
-  const bool mustMove = force || present.isEncoded() || (change.parity && present.parity);
+  const bool mustMove = force || present.isEncoded();
   if (!mustMove && isInPlace(present, target.layout, change, status))
     return {.kind = FilePlan::Kind::kInPlace};
   return {.target = std::move(target.layout)};

@@ -49,7 +49,7 @@ std::string summaryJson(const MigrationTotals& totals) {
   nlohmann::json summary = {{"dry_run", totals.dryRun},
                             {"interrupted", totals.interrupted},
                             {"files_moved", totals.movedFiles},
-                            {"files_skipped", totals.skippedFiles},
+                            {"files_skipped", totals.skippedFiles + totals.smallFiles},
                             {"files_released", totals.releasedFiles},
                             {"failures", totals.failures},
                             {"bytes_copied", totals.copiedBytes},

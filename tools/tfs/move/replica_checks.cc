@@ -55,7 +55,7 @@ std::string missingCopies(const ClusterStatus& status, ChainId chain) {
   return text;
 }
 
-bool isBeyondRepair(const ClusterStatus& status, ChainId chain) {
+bool isStripeLost(const ClusterStatus& status, ChainId chain) {
   const auto members = copiesOnChain(status, chain);
   if (members.empty()) return false;
   if (!isParityGroup(chain)) return std::ranges::all_of(members, &Copy::lost);
@@ -224,7 +224,7 @@ int awaitReplicas(const ReplicaCheck& check) {
       std::erase_if(chains, [&](const auto& entry) {
         const auto missing = missingCopies(set.status(), entry.first);
         if (missing.empty()) return true;
-        const bool isLost = isBeyondRepair(set.status(), entry.first);
+        const bool isLost = isStripeLost(set.status(), entry.first);
         if (isLost)
           failures.add(entry.second, EIO,
                        isParityGroup(entry.first) ? "too many fragments of a stripe are lost"
