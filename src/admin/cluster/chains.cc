@@ -6,6 +6,7 @@
 #include <set>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/groups.h"
 #include "striping/copies.h"
 #include "striping/pools.h"
 
@@ -26,6 +27,7 @@ std::vector<Copy> copiesIn(const ClusterStatus& status, const ChainRow& row) {
   std::vector<Copy> copies;
   for (const auto& member : row.members) {
     Copy copy{.ost = member.ost, .complete = member.complete, .leaving = member.leaving};
+    if (row.isGroup()) copy.fragment = member.fragment;
     if (const auto* ost = findOst(status, member.ost)) {
       copy.node = ost->node;
       copy.rack = ost->rack;
@@ -42,12 +44,16 @@ std::vector<Copy> copiesIn(const ClusterStatus& status, const ChainRow& row) {
 }
 
 nlohmann::json copyJson(const Copy& copy) {
-  return {{"ost", copy.ost},     {"node", copy.node},         {"rack", copy.rack},
-          {"state", copy.state}, {"complete", copy.complete}, {"leaving", copy.leaving}};
+  nlohmann::json member = {{"ost", copy.ost},           {"node", copy.node},
+                           {"rack", copy.rack},         {"state", copy.state},
+                           {"complete", copy.complete}, {"leaving", copy.leaving}};
+  if (copy.fragment) member["fragment"] = *copy.fragment;
+  return member;
 }
 
 ChainHealth healthOf(const ClusterStatus& status, const ChainRow& row) {
   using enum ChainHealth;
+  if (row.isGroup()) return groupHealthOf(status, row);
   const auto copies = copiesIn(status, row);
   const auto serving = static_cast<size_t>(std::ranges::count_if(copies, &Copy::serves));
   if (serving == 0) return std::ranges::all_of(copies, &Copy::lost) ? kLost : kUnavailable;
@@ -65,6 +71,7 @@ const char* nameOf(ChainHealth health) {
 }
 
 bool needsForce(const ClusterStatus& status, const ChainRow& row) {
+  if (row.isGroup()) return false;
   return row.head() == nullptr && std::ranges::none_of(copiesIn(status, row), [](const Copy& copy) {
            return copy.complete && !copy.lost;
          });
@@ -92,6 +99,12 @@ std::vector<uint32_t> ostsOf(const ClusterStatus* status, ChainId chain) {
   const auto* row = status == nullptr ? nullptr : findChain(*status, chain);
   if (row == nullptr) return {};
   std::vector<uint32_t> osts;
+  if (row->isGroup()) {
+    for (uint32_t fragment = 0; fragment < membersOf(chain); ++fragment)
+      for (const auto& member : row->members)
+        if (member.fragment == fragment) osts.push_back(member.ost);
+    return osts;
+  }
   if (row->head() != nullptr) osts.push_back(row->head()->ost);
   for (const auto& member : row->members)
     if (&member != row->head()) osts.push_back(member.ost);

@@ -16,7 +16,7 @@ namespace trainfs::tfs {
 const ChainRow* findChain(const ClusterStatus& status, ChainId chain);
 const TargetStatus* findOst(const ClusterStatus& status, uint32_t index);
 
-// One member of a chain.
+// One member of a chain or parity group.
 struct Copy {
   uint32_t ost = 0;
   std::string node, rack;
@@ -24,11 +24,12 @@ struct Copy {
   // changes the row only when the OST's lease is over.
   std::string state;
   bool up = false, lost = false, serves = false, syncs = false, complete = false, leaving = false;
+  std::optional<uint32_t> fragment = {};  // only in a parity group
 };
 std::vector<Copy> copiesIn(const ClusterStatus& status, const ChainRow& row);
 nlohmann::json copyJson(const Copy& copy);
 
-// The worst first.
+// The worst first. A parity group is lost or unavailable as soon as it has too few fragments.
 enum class ChainHealth {
   kLost,         // every member has been declared lost
   kUnavailable,  // no member serves
@@ -43,6 +44,7 @@ ChainHealth healthOf(const ClusterStatus& status, const ChainRow& row);
 const char* nameOf(ChainHealth health);
 
 // True if the chain has no head, and no member could become its head without `tfs chain force`.
+// False for a parity group.
 bool needsForce(const ClusterStatus& status, const ChainRow& row);
 
 // The member that `tfs chain force --all` makes the head: the first of `preferred` that is up. If
@@ -52,7 +54,8 @@ std::optional<uint32_t> memberToForce(const ClusterStatus& status, const ChainRo
 
 // The functions below take a null `status` if the MDS could not be queried.
 
-// The OSTs that store a stripe, the head first. Empty if the chain is unknown.
+// The OSTs that store a stripe, the head first, or in the order of their fragments. Empty if the
+// chain is unknown.
 std::vector<uint32_t> ostsOf(const ClusterStatus* status, ChainId chain);
 
 // The copies that a component has, or would get now. 0 if that is unknown.

@@ -83,7 +83,8 @@ void decodeReplication(rpc::ClusterStatus::Reader in, ClusterStatus& status) {
                               .objectsTotal = resync.getObjectsTotal(),
                               .objectsStuck = resync.getObjectsStuck(),
                               .bytesSent = resync.getBytesSent(),
-                              .seconds = resync.getSeconds()});
+                              .seconds = resync.getSeconds(),
+                              .chain = {resync.getChain()}});
   for (auto ost : replication.getOsts()) {
     auto known = std::ranges::find(status.osts, ost.getIndex(), &TargetStatus::index);
     if (known == status.osts.end()) continue;

@@ -32,6 +32,7 @@ struct ScrubReport {
 struct ResyncStatus {
   uint64_t objectsDone = 0, objectsTotal = 0, objectsStuck = 0, bytesSent = 0;
   uint32_t seconds = 0;
+  ChainId chain = {};
 };
 
 struct TargetStatus {

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/groups.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/health/replica_health.h"
 #include "admin/health/replication.h"
@@ -208,8 +209,9 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
   if (isLost(status_, ost)) {
     findings.push_back(
         {kNotice, "ost_lost", name, "it has been declared lost",
-         replicated ? "reads and writes of data that has no other copy fail with EIO"
-                    : "reads and writes of its files fail with EIO; new files go to other OSTs",
+         hasGroups(status_) ? "reads and writes of data that other OSTs cannot supply fail with EIO"
+         : replicated       ? "reads and writes of data that has no other copy fail with EIO"
+                      : "reads and writes of its files fail with EIO; new files go to other OSTs",
          fmt::format("remove or restore {}; to use a new disk: {}",
                      replicated ? "such files: tfs find " + path_ + " -type f -lost"
                                 : "its files: " + findFiles,
@@ -230,7 +232,8 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
                     : "it is out of service; reads and writes of files without another copy wait",
          fmt::format(
              "on {}, check the disk: journalctl -k; the OST returns by itself when the disk "
-             "works, and replicated files are rebuilt on other OSTs if it does not; if the "
+             "works, and replicated or encoded files are rebuilt on other OSTs if it does not; if "
+             "the "
              "disk is beyond repair: {}tfs ost lost {} {}",
              node,
              ost.active

@@ -3,61 +3,25 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <cmath>
 #include <nlohmann/json.hpp>
+#include <set>
+#include <string>
+#include <utility>
 
 #include "admin/cluster/file_systems.h"
 #include "admin/output/counts.h"
-#include "admin/output/durations.h"
 #include "admin/output/plain_text.h"
-#include "admin/output/sizes.h"
 #include "striping/rebuild_space.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr size_t kOstsNamedMax = 12;
-
-// "OST 3" or "OSTs 0, 3 and 20 more".
-std::string ostList(const std::set<uint32_t>& osts) {
-  std::string text = osts.size() == 1 ? "OST " : "OSTs ";
-  size_t named = 0;
-  for (const uint32_t ost : osts) {
-    if (named == kOstsNamedMax) return text + fmt::format(" and {} more", osts.size() - named);
-    text += (named++ == 0 ? "" : ", ") + std::to_string(ost);
-  }
-  return text;
-}
-
-// Chains that wait for their turn have no rate yet, so the estimate is the longer of two: all work
-// at the combined rate, and the slowest chain at its own rate.
-RebuildProgress addUpResyncs(const std::vector<ResyncStatus>& resyncs) {
-  RebuildProgress progress;
-  double objectsPerSecond = 0, slowestSeconds = 0;
-  for (const auto& resync : resyncs) {
-    const uint64_t total = std::max(resync.objectsTotal, resync.objectsDone);
-    progress.objectsDone += resync.objectsDone;
-    progress.objectsTotal += total;
-    progress.objectsStuck += resync.objectsStuck;
-    progress.bytesSent += resync.bytesSent;
-    if (resync.objectsDone == 0) continue;
-    const double rate = static_cast<double>(resync.objectsDone) / std::max(resync.seconds, 1U);
-    objectsPerSecond += rate;
-    slowestSeconds =
-        std::max(slowestSeconds, static_cast<double>(total - resync.objectsDone) / rate);
-  }
-  if (objectsPerSecond == 0 || progress.objectsStuck != 0) return progress;
-  const auto left = static_cast<double>(progress.objectsTotal - progress.objectsDone);
-  progress.secondsLeft =
-      static_cast<uint64_t>(std::ceil(std::max(slowestSeconds, left / objectsPerSecond)));
-  return progress;
-}
 
 class ReplicationDiagnosis {
  public:
   ReplicationDiagnosis(const Mount& mount, const ClusterStatus& status)
       : status_(status),
         summary_(summarizeReplication(status)),
+        progress_(progressOf(status, /*ofGroups=*/false)),
         source_(shellWord(mount.source)),
         path_(mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point)) {}
 
@@ -77,39 +41,23 @@ class ReplicationDiagnosis {
   }
   bool any(ChainHealth health) const { return summary_.of(health).count != 0; }
   std::string causeOf(ChainHealth health, const char* condition) const;
-  std::string rebuildPlan(const ChainGroup& group) const;
+  // The word for what a rebuild restores.
+  std::string parts() const {
+    if (summary_.parity.groups.total == 0) return "copies";
+    return summary_.chains.total == 0 ? "fragments" : "copies and fragments";
+  }
 
   const ClusterStatus& status_;
   const ReplicationSummary summary_;
+  const RebuildProgress progress_;
   const std::string source_, path_;
 };
 
 std::string ReplicationDiagnosis::causeOf(ChainHealth health, const char* condition) const {
   const auto& group = summary_.of(health);
-  auto text = fmt::format("{} of {} chains {}", group.count, summary_.chains, condition);
+  auto text = fmt::format("{} of {} chains {}", group.count, summary_.chains.total, condition);
   if (!group.absentOsts.empty()) text += "; not serving: " + ostList(group.absentOsts);
   return text;
-}
-
-std::string ReplicationDiagnosis::rebuildPlan(const ChainGroup& group) const {
-  const uint64_t delay = status_.config.valueOf(kRebuildAfter, kRebuildAfterDefault);
-  std::optional<uint64_t> soonest;
-  bool anyDown = false, anyStopped = false;
-  for (const uint32_t index : group.absentOsts) {
-    const auto* ost = findOst(status_, index);
-    if (ost == nullptr || ost->isWritable() || isLost(status_, *ost)) continue;
-    anyDown = true;
-    anyStopped |= ost->diskFault.empty();
-    if (isInMaintenance(status_, index) || ost->downSeconds >= delay) continue;
-    soonest = std::min(soonest.value_or(delay), delay - ost->downSeconds);
-  }
-  if (!anyDown)
-    return "wait for the rebuild; if none starts, add an OST on another node, and see: "
-           "tfs chain list " +
-           source_;
-  std::string text = anyStopped ? "start the OSTs that are down" : "repair the failed disks";
-  if (soonest) text += "; otherwise a rebuild on other OSTs starts in " + formatDuration(*soonest);
-  return text + "; to rebuild at once if a disk is gone for good: tfs ost lost OST " + source_;
 }
 
 void ReplicationDiagnosis::checkOutages() {
@@ -128,7 +76,7 @@ void ReplicationDiagnosis::checkOutages() {
     add(Severity::kDegraded, "chains_read_only",
         causeOf(ChainHealth::kReadOnly, "have only one of three copies"),
         "their files can be read, but writes wait until a second copy serves",
-        rebuildPlan(summary_.of(ChainHealth::kReadOnly)));
+        rebuildPlan(status_, summary_.of(ChainHealth::kReadOnly), source_));
   if (any(ChainHealth::kLost))
     add(Severity::kNotice, "chains_lost",
         causeOf(ChainHealth::kLost, "have all their copies on lost OSTs"),
@@ -140,21 +88,18 @@ void ReplicationDiagnosis::checkRedundancy() {
   if (any(ChainHealth::kDegraded))
     add(Severity::kDegraded, "chains_degraded", causeOf(ChainHealth::kDegraded, "lack a copy"),
         "reads and writes continue with less redundancy",
-        rebuildPlan(summary_.of(ChainHealth::kDegraded)));
+        rebuildPlan(status_, summary_.of(ChainHealth::kDegraded), source_));
   // Read-only chains can be catching up too.
   size_t syncing = 0;
   for (const auto& row : status_.chains)
-    syncing += std::ranges::any_of(copiesIn(status_, row), &Copy::syncs) ? 1 : 0;
+    if (!row.isGroup() && std::ranges::any_of(copiesIn(status_, row), &Copy::syncs)) ++syncing;
   const auto wait = "wait for it: tfs health --wait 1h " + source_;
   if (syncing != 0) {
     const bool lacking = any(ChainHealth::kRebuilding) || any(ChainHealth::kReadOnly);
     add(lacking ? Severity::kDegraded : Severity::kNotice, "chains_rebuilding",
-        fmt::format("{} of {} chains are rebuilding a copy: {}", syncing, summary_.chains,
-                    summary_.progress.describe()),
-        "the new copies serve when they have caught up",
-        fmt::format("{}; to speed it up, raise the limit of {} MiB/s per OST: tfs set_param "
-                    "rebuild-rate=RATE {}",
-                    wait, status_.config.valueOf(kRebuildRate, kRebuildRateDefault), source_));
+        fmt::format("{} of {} chains are rebuilding a copy: {}", syncing, summary_.chains.total,
+                    progress_.describe()),
+        "the new copies serve when they have caught up", rebuildAdvice(status_, source_));
   }
   if (any(ChainHealth::kMoving))
     add(Severity::kNotice, "chains_moving", causeOf(ChainHealth::kMoving, "are replacing a member"),
@@ -165,12 +110,11 @@ void ReplicationDiagnosis::checkObstacles() {
   if (!status_.rebuildHeldBack.empty())
     add(summary_.pending() != 0 ? Severity::kDegraded : Severity::kNotice, "rebuild_held_back",
         "a rebuild is due but does not start: " + status_.rebuildHeldBack,
-        "the missing copies are not restored",
+        "the missing " + parts() + " are not restored",
         "start the OSTs that are down, end their maintenance, or add OSTs");
-  if (summary_.progress.objectsStuck != 0)
+  if (progress_.objectsStuck != 0)
     add(Severity::kDegraded, "rebuild_stuck",
-        fmt::format("{} objects cannot be read from any serving copy",
-                    summary_.progress.objectsStuck),
+        fmt::format("{} objects cannot be read from any serving copy", progress_.objectsStuck),
         "the rebuild of their chains cannot finish",
         std::ranges::all_of(
             status_.osts,
@@ -182,14 +126,15 @@ void ReplicationDiagnosis::checkObstacles() {
   if (!maintenance.empty())
     add(Severity::kNotice, "ost_maintenance",
         "in maintenance: " + ostList({maintenance.begin(), maintenance.end()}),
-        "while such an OST is down, its copies are not rebuilt on other OSTs",
+        "while such an OST is down, its " + parts() + " are not rebuilt on other OSTs",
         "when the work is done: tfs ost maintenance OST off " + source_);
 }
 
 void ReplicationDiagnosis::checkRebuildSpace() {
   std::set<uint32_t> full;
   for (const auto& row : status_.chains) {
-    if (!row.isWritable()) continue;  // its rebuild may use the reserve
+    // Such a rebuild may use the reserve.
+    if (row.isGroup() ? row.margin() <= 0 : !row.isWritable()) continue;
     for (const auto& member : row.members) {
       if (!member.isNew || member.serves() || member.leaving) continue;
       const auto* ost = findOst(status_, member.ost);
@@ -201,7 +146,7 @@ void ReplicationDiagnosis::checkRebuildSpace() {
   if (full.empty()) return;
   add(summary_.pending() != 0 ? Severity::kDegraded : Severity::kNotice, "rebuild_lacks_space",
       "a rebuild waits for free space on " + ostList(full),
-      "the missing copies are not restored; the remaining space is reserved for jobs",
+      "the missing " + parts() + " are not restored; the remaining space is reserved for jobs",
       "remove files or add OSTs, and the rebuild continues by itself; see: tfs df -h " + source_);
 }
 
@@ -217,7 +162,9 @@ void ReplicationDiagnosis::checkScrub() {
   add(Severity::kDegraded, "objects_corrupt",
       fmt::format("the scrubber could not repair {} on {}", counted(corrupt, "corrupt object"),
                   ostList(osts)),
-      "reads of the corrupt blocks fail with EIO, unless another copy is intact",
+      fmt::format("reads of the corrupt blocks fail with EIO, unless {}",
+                  summary_.parity.groups.total == 0 ? "another copy is intact"
+                                                    : "other OSTs can supply them"),
       fmt::format("list the files: tfs scrub status {0}; if the log of the OSS says that they have "
                   "lost their checksums, see --recompute-checksums in trainfs-oss(8); otherwise "
                   "remove them, also from the trash, or restore them; then check again: "
@@ -227,23 +174,12 @@ void ReplicationDiagnosis::checkScrub() {
 
 }  // namespace
 
-std::string RebuildProgress::describe() const {
-  if (objectsTotal == 0) return "no progress has been reported yet";
-  auto text = fmt::format("{} of {} objects ({}%), {} sent", objectsDone, objectsTotal,
-                          100 * objectsDone / objectsTotal, formatBytes(bytesSent));
-  if (secondsLeft) text += ", about " + formatDuration(*secondsLeft) + " left";
-  return text;
-}
-
 ReplicationSummary summarizeReplication(const ClusterStatus& status) {
-  ReplicationSummary summary{.chains = status.chains.size(),
+  ReplicationSummary summary{.parity = summarizeParity(status),
                              .progress = addUpResyncs(status.resyncs)};
   for (const auto& row : status.chains) {
-    const auto health = healthOf(status, row);
-    auto& group = summary.groups[static_cast<size_t>(health)];
-    ++group.count;
-    for (const auto& copy : copiesIn(status, row))
-      if (!copy.serves && !copy.syncs) group.absentOsts.insert(copy.ost);
+    if (row.isGroup()) continue;
+    const auto health = summary.chains.add(status, row);
     if (health == ChainHealth::kUnavailable && needsForce(status, row)) ++summary.needForce;
   }
   return summary;
@@ -253,6 +189,8 @@ std::vector<HealthFinding> diagnoseReplication(const Mount& mount, const Cluster
   ReplicationDiagnosis diagnosis(mount, status);
   diagnosis.checkOutages();
   diagnosis.checkRedundancy();
+  for (auto& finding : diagnoseParity(mount, status))
+    diagnosis.findings.push_back(std::move(finding));
   diagnosis.checkObstacles();
   diagnosis.checkRebuildSpace();
   diagnosis.checkScrub();
@@ -262,10 +200,10 @@ std::vector<HealthFinding> diagnoseReplication(const Mount& mount, const Cluster
 nlohmann::json replicationJson(const ClusterStatus& status) {
   const auto summary = summarizeReplication(status);
   const auto& progress = summary.progress;
-  nlohmann::json chains = {{"total", summary.chains}};
-  for (size_t i = 0; i < kChainHealthCount; ++i)
-    chains[nameOf(static_cast<ChainHealth>(i))] = summary.groups[i].count;
-  return {{"chains", chains},
+  const auto& margin = summary.parity.leastMargin;
+  return {{"chains", summary.chains.json()},
+          {"parity_groups", summary.parity.groups.json()},
+          {"parity_margin", margin ? nlohmann::json(*margin) : nlohmann::json()},
           {"objects_done", progress.objectsDone},
           {"objects_total", progress.objectsTotal},
           {"objects_stuck", progress.objectsStuck},

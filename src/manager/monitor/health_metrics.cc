@@ -70,7 +70,14 @@ void fillTargets(FileSystemMetrics& out, const tfs::ClusterStatus& status) {
   for (size_t health = 0; health < tfs::kChainHealthCount; ++health)
     out.gauge("trainfs_health_chains", "Replicated chains in each state.",
               {{"state", tfs::nameOf(static_cast<tfs::ChainHealth>(health))}},
-              summary.groups.at(health).count);
+              summary.chains.states.at(health).count);
+  for (size_t health = 0; health < tfs::kChainHealthCount; ++health)
+    out.gauge("trainfs_health_parity_groups", "Parity groups in each state.",
+              {{"state", tfs::nameOf(static_cast<tfs::ChainHealth>(health))}},
+              summary.parity.groups.states.at(health).count);
+  if (const auto margin = summary.parity.leastMargin)
+    out.gauge("trainfs_health_parity_margin",
+              "Further fragments that the weakest parity group can lose.", {}, *margin);
   out.gauge("trainfs_health_clients", "Client sessions with MDT0000.", {}, status.sessionCount);
   out.gauge("trainfs_health_feature_level", "Feature level of the file system.", {},
             status.featureLevel);

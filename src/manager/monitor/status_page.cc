@@ -48,11 +48,15 @@ Html healthSection(const tfs::HealthReport& report) {
     figures.emplace_back(outOf(std::ranges::count_if(status.osts, &tfs::TargetStatus::isWritable),
                                status.osts.size()),
                          "OSTs up");
-    if (!status.chains.empty())
-      figures.emplace_back(
-          outOf(tfs::summarizeReplication(status).of(tfs::ChainHealth::kHealthy).count,
-                status.chains.size()),
-          "healthy chains");
+    const auto addHealthy = [&](const tfs::StateTallies& all, const char* name) {
+      if (all.total != 0)
+        figures.emplace_back(outOf(all.of(tfs::ChainHealth::kHealthy).count, all.total), name);
+    };
+    const auto summary = tfs::summarizeReplication(status);
+    addHealthy(summary.chains, "healthy chains");
+    addHealthy(summary.parity.groups, "healthy parity groups");
+    if (const auto margin = summary.parity.leastMargin)
+      figures.emplace_back(std::to_string(*margin), "least parity margin");
     figures.emplace_back(std::to_string(status.sessionCount), "clients");
   }
   HtmlRows rows = {{"Severity", "Target", "Cause and effect", "Remedy"}};
@@ -224,12 +228,16 @@ Html workSection(const HealthSnapshot& health) {
   const auto bar = [](uint64_t done, uint64_t all) {
     return tfs::htmlBar(activity::ratio(done, all));
   };
-  const size_t chains =
-      summary.of(tfs::ChainHealth::kRebuilding).count + summary.of(tfs::ChainHealth::kMoving).count;
-  if (chains != 0)
-    rows.push_back({fmt::format("rebuild of {} chains", chains),
-                    summary.progress.objectsTotal == 0 ? "starting" : summary.progress.describe(),
-                    bar(summary.progress.objectsDone, summary.progress.objectsTotal)});
+  for (const bool ofGroups : {false, true}) {
+    const auto& all = ofGroups ? summary.parity.groups : summary.chains;
+    const size_t count =
+        all.of(tfs::ChainHealth::kRebuilding).count + all.of(tfs::ChainHealth::kMoving).count;
+    if (count == 0) continue;
+    const auto progress = tfs::progressOf(health.report.survey.status, ofGroups);
+    rows.push_back({fmt::format("rebuild of {} {}", count, ofGroups ? "parity groups" : "chains"),
+                    progress.objectsTotal == 0 ? "starting" : progress.describe(),
+                    bar(progress.objectsDone, progress.objectsTotal)});
+  }
   const ManagerStatus managers = health.managers.value_or(ManagerStatus());
   if (const auto& job = managers.rebalance; job.isRunning())
     rows.push_back({job.pool.empty() ? "rebalance" : "rebalance of pool " + job.pool,

@@ -36,6 +36,10 @@ Layout withPresentCopies(Layout layout, const ClusterConfig& config) {
   return layout;
 }
 
+const std::string& nodeOfAddress(const OstAddress& ost) {
+  return ost.node.empty() ? ost.host : ost.node;
+}
+
 // The numbers of distinct nodes and racks.
 std::pair<size_t, size_t> spreadOf(const std::vector<uint32_t>& osts, const ClusterMap& map) {
   std::set<std::string> nodes;
@@ -43,10 +47,26 @@ std::pair<size_t, size_t> spreadOf(const std::vector<uint32_t>& osts, const Clus
   for (const uint32_t index : osts) {
     const OstAddress* ost = findOst(map, index);
     if (ost == nullptr) continue;
-    nodes.insert(ost->node.empty() ? ost->host : ost->node);
+    nodes.insert(nodeOfAddress(*ost));
     racks.insert(ost->rack);
   }
   return {nodes.size(), racks.size()};
+}
+
+// Whether the member may move to the OST `to` under the rules of striping/code_rule.h. A move
+// within a rack leaves the rack rule as it is.
+bool keepsGroupApart(const ChainRow& row, uint32_t member, uint32_t to, const ClusterMap& map) {
+  const OstAddress* source = findOst(map, member);
+  const OstAddress* target = findOst(map, to);
+  if (source == nullptr || target == nullptr) return false;
+  uint32_t inRack = 0;
+  for (const auto& other : row.members) {
+    if (other.ost == member) continue;
+    const OstAddress* ost = findOst(map, other.ost);
+    if (ost == nullptr || nodeOfAddress(*ost) == nodeOfAddress(*target)) return false;
+    if (ost->rack == target->rack) ++inRack;
+  }
+  return target->rack == source->rack || inRack < codeOf(row.id).parity;
 }
 
 }  // namespace
@@ -57,6 +77,7 @@ const OstAddress* findOst(const ClusterMap& map, uint32_t index) {
 }
 
 std::optional<Candidate> fileCandidate(const ScannedFile& file, const ClusterMap& map) {
+  if (file.layout.isEncoded()) return std::nullopt;  // a file move would decode it
   for (const auto& component : file.layout.components)
     if (!component.ostList.empty() || component.stripeOffset != kAnyOst) return std::nullopt;
   auto stripes = striping::stripeBytes(file.layout, file.sizeBytes, file.usedBytes);
@@ -89,7 +110,7 @@ Layout plannedLayout(const ScannedFile& file, const MovePlan& plan, const Cluste
 
 std::optional<Candidate> memberCandidate(const ChainRow& row, uint32_t member, uint64_t bytes,
                                          const ClusterMap& map) {
-  if (!row.allServe() || row.members.size() != row.copies()) return std::nullopt;
+  if (!row.allServe() || row.members.size() != membersOf(row.id)) return std::nullopt;
   std::vector<uint32_t> members;
   for (const auto& each : row.members) {
     if (each.leaving || map.config.isDraining(each.ost)) return std::nullopt;
@@ -98,6 +119,7 @@ std::optional<Candidate> memberCandidate(const ChainRow& row, uint32_t member, u
   const auto allows = [&row, &map, member, members](size_t /*piece*/, uint32_t ost,
                                                     const std::vector<uint32_t>& /*targets*/) {
     if (row.find(ost) != nullptr || !poolAdmits(map.config, row.pool, ost)) return false;
+    if (row.isGroup()) return keepsGroupApart(row, member, ost, map);
     auto moved = members;
     std::ranges::replace(moved, member, ost);
     const auto before = spreadOf(members, map);

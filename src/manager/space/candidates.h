@@ -15,14 +15,14 @@ struct ScannedFile {
   Layout layout;
 };
 
-// Nothing if the file must stay: the user has named its OSTs, it has replicated stripes, or it has
-// a stripe on an OST that is down or draining. The candidate refers to both arguments.
+// Nothing if the file must stay: the user has named its OSTs, it is replicated or encoded, or it
+// has a stripe on an OST that is down or draining. The candidate refers to both arguments.
 std::optional<Candidate> fileCandidate(const ScannedFile& file, const ClusterMap& map);
 // The file's layout with the chains of the plan.
 Layout plannedLayout(const ScannedFile& file, const MovePlan& plan, const ClusterConfig& config);
 
-// One member of a chain that has `bytes`. Nothing if the chain is degraded or is being changed. The
-// candidate refers to `row` and `map`.
+// One member of a chain or parity group, which stores `bytes`. Nothing if the chain is
+// degraded or is being changed. The candidate refers to `row` and `map`.
 std::optional<Candidate> memberCandidate(const ChainRow& row, uint32_t member, uint64_t bytes,
                                          const ClusterMap& map);
 

@@ -1,5 +1,5 @@
 // Moves the files that have a single-copy stripe on a draining OST. MDT0 moves the members of
-// replicated chains by itself.
+// replicated chains and parity groups by itself.
 #include <algorithm>
 #include <cerrno>
 #include <deque>

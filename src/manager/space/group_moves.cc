@@ -41,7 +41,7 @@ void GroupMoves::run() {
   } while (balancer_.beginNextPass());
 }
 
-// ---- replicated data ----
+// ---- replicated and encoded data ----
 
 void GroupMoves::offerChains() {
   if (state_.map.chains.empty()) return;
@@ -67,7 +67,7 @@ void GroupMoves::offerChains() {
       const auto candidate = memberCandidate(*row, source, bytes, state_.map);
       const auto plan = candidate ? balancer_.consider(*candidate) : std::nullopt;
       if (!plan) continue;
-      pendingBytes_ += bytes;
+      pendingBytes_ += plan->pieces[0].bytes;
       moves.add(*row, *plan);
       break;
     }

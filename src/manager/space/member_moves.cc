@@ -29,7 +29,8 @@ MemberMoves::MemberMoves(RunningJob& job, ClusterState& state, Ended ended)
     : job_(job), state_(state), ended_(std::move(ended)) {}
 
 void MemberMoves::add(const ChainRow& row, MovePlan plan) {
-  waiting_.push_back({.chain = row.id, .sender = row.head()->ost, .plan = std::move(plan)});
+  const uint32_t sender = row.isGroup() ? plan.pieces[0].ost : row.head()->ost;
+  waiting_.push_back({.chain = row.id, .sender = sender, .plan = std::move(plan)});
 }
 
 void MemberMoves::run() {

@@ -36,7 +36,7 @@ class MemberMoves {
  private:
   struct Move {
     ChainId chain;
-    uint32_t sender = 0;  // the head
+    uint32_t sender = 0;  // the head, or the leaving member of a parity group
     MovePlan plan;
     std::optional<Clock::time_point> stalledSince;
   };

@@ -208,6 +208,30 @@ TEST_CASE("a member move keeps the copies apart") {
   CHECK(!memberCandidate(row, 0, kMiB, map));
 }
 
+TEST_CASE("a member of a parity group moves only within the node and rack rules") {
+  ClusterMap map;
+  ChainRow row{.id = parityGroup({.data = 4, .parity = 2}, 1), .epoch = 1};
+  const auto addOst = [&map](const std::string& node, const std::string& rack) {
+    map.osts.push_back({.index = static_cast<uint32_t>(map.osts.size()), .active = true});
+    map.osts.back().node = node;
+    map.osts.back().rack = rack;
+  };
+  for (uint8_t i = 0; i < 6; ++i) {
+    addOst("n" + std::to_string(i), "r" + std::to_string(i / 2));
+    row.members.push_back({.ost = i, .state = MemberState::kServing, .fragment = i});
+  }
+  addOst("n6", "r0");
+  addOst("n7", "r1");
+  addOst("n1", "r0");
+  addOst("n9", "r3");
+  const auto candidate = memberCandidate(row, 0, 100 * kMiB, map);
+  REQUIRE(candidate);
+  CHECK(candidate->allows(0, 6, {0}));
+  CHECK(!candidate->allows(0, 7, {0}));
+  CHECK(!candidate->allows(0, 8, {0}));
+  CHECK(candidate->allows(0, 9, {0}));
+}
+
 TEST_CASE("a drained file keeps its copies when the default has changed") {
   Simulation cluster;
   cluster.addOst(10 * kMiB);

@@ -1,21 +1,25 @@
-// tfs chain: lists the chains that hold replicated data, and revives those without a head.
+// tfs chain: lists chains and parity groups, and revives chains without a head.
 #include <spdlog/fmt/fmt.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <functional>
 #include <iostream>
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/chains.h"
+#include "admin/cluster/groups.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/ost_admin_client.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
+#include "trainfs/base/stable_sort.h"
 #include "trainfs/base/values.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -27,42 +31,65 @@ struct ChainRequest {
 
 // ---- list ----
 
-nlohmann::json chainJson(const ClusterStatus& status, const ChainRow& row) {
-  auto members = nlohmann::json::array();
-  for (const auto& copy : copiesIn(status, row)) members.push_back(copyJson(copy));
-  return {{"chain", chainName(row.id)}, {"copies", row.copies()},
-          {"epoch", row.epoch},         {"state", nameOf(healthOf(status, row))},
-          {"pool", row.pool},           {"members", members}};
+// Those of a parity group are in the order of their fragments.
+std::vector<Copy> listedMembers(const ClusterStatus& status, const ChainRow& row) {
+  auto members = copiesIn(status, row);
+  if (row.isGroup()) stableSort(members, std::less{}, &Copy::fragment);
+  return members;
 }
 
-std::string chainLine(const ClusterStatus& status, const ChainRow& row) {
+nlohmann::json chainJson(const ClusterStatus& status, const ChainRow& row, size_t racks) {
+  auto members = nlohmann::json::array();
+  for (const auto& copy : listedMembers(status, row)) members.push_back(copyJson(copy));
+  nlohmann::json chain = {{"chain", chainName(row.id)},
+                          {"copies", row.copies()},
+                          {"epoch", row.epoch},
+                          {"state", nameOf(healthOf(status, row))},
+                          {"pool", row.pool},
+                          {"members", members},
+                          {"margin", marginOf(status, row)}};
+  if (row.isGroup()) {
+    chain["parity"] = codeName(codeOf(row.id));
+    chain["misplaced"] = crowdingOf(status, row, racks).any();
+  }
+  return chain;
+}
+
+std::string chainLine(const ClusterStatus& status, const ChainRow& row, size_t racks) {
   auto line =
       fmt::format("{:<9} {:<12} {:>5}  {:<8}", chainName(row.id), nameOf(healthOf(status, row)),
                   row.epoch, row.pool.empty() ? "-" : printable(row.pool));
-  for (const auto& copy : copiesIn(status, row))
+  for (const auto& copy : listedMembers(status, row))
     line += fmt::format(" {}:{}{}{}", copy.ost, copy.state,
                         copy.complete && !copy.serves && !copy.lost ? ",complete" : "",
                         copy.leaving ? ",leaving" : "");
+  if (row.isGroup())
+    line += fmt::format(" (margin {}{})", marginOf(status, row),
+                        crowdingOf(status, row, racks).any() ? ", misplaced" : "");
   return line;
 }
 
 int listChains(const ChainRequest& request, const ClusterStatus& status) {
+  const size_t racks = rackCount(status);
   std::vector<const ChainRow*> rows;
   for (const auto& row : status.chains)
-    if (request.all || healthOf(status, row) != ChainHealth::kHealthy) rows.push_back(&row);
+    if (request.all || healthOf(status, row) != ChainHealth::kHealthy ||
+        crowdingOf(status, row, racks).any())
+      rows.push_back(&row);
   if (request.json) {
     auto chains = nlohmann::json::array();
-    for (const auto* row : rows) chains.push_back(chainJson(status, *row));
+    for (const auto* row : rows) chains.push_back(chainJson(status, *row, racks));
     const nlohmann::json all = {
         {"fsname", status.fsname}, {"total", status.chains.size()}, {"chains", chains}};
     printJson(all);
   } else if (status.chains.empty()) {
     std::puts("There are no chains: no file data is replicated.");
   } else if (rows.empty()) {
-    std::printf("All %zu chains are healthy; --all lists them.\n", status.chains.size());
+    std::printf("All %zu chains%s are healthy; --all lists them.\n", status.chains.size(),
+                hasGroups(status) ? " and parity groups" : "");
   } else {
     std::puts("CHAIN     STATE        EPOCH  POOL     MEMBERS (OST:STATE)");
-    for (const auto* row : rows) std::puts(chainLine(status, *row).c_str());
+    for (const auto* row : rows) std::puts(chainLine(status, *row, racks).c_str());
   }
   return 0;
 }
@@ -74,6 +101,12 @@ int planOne(const ChainRequest& request, const ClusterStatus& status,
   const auto chain = parseChainName(request.words[0]);
   if (!chain)
     return usageError(kChain.name, "'" + request.words[0] + "' is not a chain such as 3-17");
+  if (isParityGroup(*chain))
+    return failure(kChain.name,
+                   chainName(*chain) +
+                       " is a parity group, which cannot be forced; it serves as soon as enough of "
+                       "its members return",
+                   EINVAL);
   uint32_t ost = 0;
   if (auto wrong = parseOneOst(request.words[1], status.fsname, ost); !wrong.empty())
     return usageError(kChain.name, wrong);
@@ -99,7 +132,7 @@ int planAll(const ChainRequest& request, const ClusterStatus& status,
     return usageError(kChain.name, wrong);
   size_t recoverable = 0, noCandidate = 0;
   for (const auto& row : status.chains) {
-    if (row.head() != nullptr) continue;
+    if (row.isGroup() || row.head() != nullptr) continue;
     if (!needsForce(status, row))
       ++recoverable;
     else if (const auto ost = memberToForce(status, row, preferred))
@@ -177,6 +210,7 @@ constexpr const char* kChainHelp = R"(Usage: tfs chain list [--all] [--json] [PA
        tfs chain force [--yes] CHAIN OST [PATH|SOURCE]
        tfs chain force [--yes] --all [OST]... [PATH|SOURCE]
 Shows and revives chains. A chain is a group of OSTs that hold the copies of many stripes.
+The list includes the parity groups, such as 4+2-17, which hold the fragments of encoded files.
 
   list        list the chains that are not healthy, with the state of each member
   force       make a chain without a serving copy use the copy on OST. Writes that this copy has

@@ -40,6 +40,7 @@ constexpr std::chrono::seconds kPurgeStallMax{60};
 struct Remainder {
   trainfs::OstUse use;
   size_t chains = 0;
+  size_t groups = 0;  // of those chains
 
   bool isEmpty() const { return use.files == 0 && use.pending == 0 && chains == 0; }
   std::string describe() const {
@@ -48,7 +49,8 @@ struct Remainder {
       if (count != 0) parts.push_back(counted(count, noun) + more);
     };
     add(use.files, "file", " (" + formatBytes(use.bytes) + ")");
-    add(chains, "replicated chain", "");
+    add(chains - groups, "replicated chain", "");
+    add(groups, "parity group", "");
     add(use.pending, "file", " being deleted, moved or created");
     return parts.empty() ? "nothing" : fmt::format("{}", fmt::join(parts, ", "));
   }
@@ -64,8 +66,11 @@ Remainder remainderOn(const Osts& osts, const ClusterStatus& status, const Drain
     left.use.pending += use.pending;
     left.use.kept += use.kept;
   }
-  for (const ChainRow& row : status.chains)
-    left.chains += std::ranges::any_of(row.members, isMeant, &ChainMember::ost) ? 1 : 0;
+  for (const ChainRow& row : status.chains) {
+    if (std::ranges::none_of(row.members, isMeant, &ChainMember::ost)) continue;
+    ++left.chains;
+    if (row.isGroup()) ++left.groups;
+  }
   return left;
 }
 
@@ -175,6 +180,7 @@ void Drain::printStatus(const DrainCensus& census) const {
                    {"files", left.use.files},
                    {"bytes", left.use.bytes},
                    {"chains", left.chains},
+                   {"parity_groups", left.groups},
                    {"pending", left.use.pending},
                    {"trash_files", left.use.kept}});
   }

@@ -79,6 +79,7 @@ void checkResources(Examination& exam);
 void checkApplications(Examination& exam);
 void checkHotFiles(Examination& exam);  // part of checkApplications()
 void checkSetup(Examination& exam);
+void checkCodes(Examination& exam);  // part of checkSetup()
 
 // "a, b, c and 7 more"
 std::string listSome(const std::vector<std::string>& names);

@@ -38,7 +38,9 @@ class BusyFile {
     }
   }
 
+  // An encoded file is already as wide as its size allows.
   bool couldBeWider() const {
+    if (isParityGroup(file_.shape.stripes != 0 ? file_.shape.chain : file_.chain)) return false;
     return file_.sizeBytes >= activity::kRestripeBytesMin && servers() != 0 && servers() < osts_ &&
            stripes_ < file_.sizeBytes / kSpreadStripeBytesLeast && rate_ >= kMiB &&
            file_.bytes() >= file_.requests * 32 * kKiB;

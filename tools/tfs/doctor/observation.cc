@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/health/health_report.h"
 #include "admin/output/progress.h"
 #include "admin/services/activity_client.h"
@@ -168,6 +169,11 @@ Observation observe(const Mount& mount, std::chrono::seconds duration) {
   const auto error = seen.survey.status.error.empty()
                          ? observeLoad(seen, duration)
                          : Failure(ENOTCONN, "MDT0000 does not respond");
+  // A mount would wait for an MDT that is down.
+  if (error.code == 0 && !mount.point.empty() &&
+      stateOf(seen.health) != static_cast<int>(Severity::kUnavailable))
+    if (auto layout = readDefaultLayout(mount.point); layout.ok())
+      seen.defaultLayout = *std::move(layout);
   seen.error = error.code;
   seen.whyNoLoad = error.message;
   return seen;

@@ -43,6 +43,7 @@ struct Observation {
   ClusterSurvey survey = {};
   std::vector<HealthFinding> health = {};
   std::vector<Unchecked> uncheckedHealth = {};
+  Layout defaultLayout = {};  // empty without a mount
   // The rest is empty, and `whyNoLoad` says why, if the load could not be observed.
   int error = 0;
   std::string whyNoLoad = {};

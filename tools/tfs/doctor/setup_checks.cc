@@ -66,7 +66,12 @@ void checkPlacement(Examination& exam) {
     else
       racks.insert(ost.rack);
   }
+  size_t groups = 0;
   for (const auto& chain : status.chains) {
+    if (chain.isGroup()) {  // `tfs health` checks their placement
+      ++groups;
+      continue;
+    }
     std::set<std::string> ownRacks, ownNodes;
     for (const auto& copy : copiesIn(status, chain)) {
       ownRacks.insert(copy.rack);
@@ -99,8 +104,10 @@ void checkPlacement(Examination& exam) {
            "some OSTs have no rack: " + listSome(unlabelled),
            "their copies may share a rack with the others",
            "start their servers with trainfs-oss --rack=NAME");
-  exam.checks.push_back({"placement", fmt::format("{} replicated chains, {} racks",
-                                                  status.chains.size(), racks.size())});
+  exam.checks.push_back(
+      {"placement",
+       fmt::format("{} replicated chains, {}{} racks", status.chains.size() - groups,
+                   groups == 0 ? "" : fmt::format("{} parity groups, ", groups), racks.size())});
 }
 
 void checkMdtFailover(Examination& exam, const MdtSurvey& mdt) {
@@ -250,6 +257,7 @@ void checkKernels(Examination& exam) {
 void checkSetup(Examination& exam) {
   checkBalance(exam);
   checkPlacement(exam);
+  checkCodes(exam);
   checkFailover(exam);
   checkWriteBehind(exam);
   checkTrashIsOn(exam);

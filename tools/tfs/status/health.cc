@@ -33,7 +33,9 @@ constexpr uint64_t kWaitSecondsMax = 365 * 86400;
 
 std::string progressLine(const HealthReport& report, const ReplicationSummary& summary) {
   if (summary.progress.objectsTotal != 0)
-    return fmt::format("{} chains: {}", summary.pending(), summary.progress.describe());
+    return fmt::format("{} chains{}: {}", summary.pending(),
+                       summary.parity.groups.pending() == 0 ? "" : " and parity groups",
+                       summary.progress.describe());
   if (report.findings.empty()) return "waiting";
   const auto& worst = report.findings.front();
   return printable(fmt::format("waiting: {}: {}", worst.target, worst.cause));
@@ -84,9 +86,14 @@ void printReport(const Mount& mount, const HealthReport& report) {
     std::printf(", OSTs up: %td of %zu, clients: %zu",
                 std::ranges::count_if(status.osts, &TargetStatus::isWritable), status.osts.size(),
                 status.sessionCount);
-  if (!status.chains.empty())
-    std::printf(", healthy chains: %zu of %zu",
-                summarizeReplication(status).of(ChainHealth::kHealthy).count, status.chains.size());
+  const auto printHealthy = [](const char* what, const StateTallies& rows) {
+    if (rows.total != 0)
+      std::printf(", healthy %s: %zu of %zu", what, rows.of(ChainHealth::kHealthy).count,
+                  rows.total);
+  };
+  const auto summary = summarizeReplication(status);
+  printHealthy("chains", summary.chains);
+  printHealthy("parity groups", summary.parity.groups);
   std::puts(")");
   for (const auto& job : backup::statusIn(status.config))
     std::puts(describeBackupAges(job, std::time(nullptr)).c_str());
@@ -137,7 +144,7 @@ int runHealth(int argc, char** argv) {
 }
 
 constexpr const char* kHealthHelp = R"(Usage: tfs health [--wait SECONDS] [--json] [PATH|SOURCE]
-Checks quorum, leaders, replica lag, OSTs, the copies of file data, scrub results, refused targets,
+Checks quorum, leaders, replica lag, OSTs, copies and parity, scrub results, refused targets,
 connection limits, space, versions, keys, buckets and the manager. Each finding names the target,
 the cause, the effect and a remedy. It also names the checks that it could not make. PATH is any
 path on the file system (default: all that are mounted). With a SOURCE, HOST[,HOST...]:/FSNAME, no
@@ -146,7 +153,7 @@ mount is needed.
 The exit status is 0 if the file system is healthy, 1 if it is degraded and 2 if it is unavailable.
 
   -w, --wait SECONDS     first wait until the file system is healthy and all data has all its
-                         copies, but at most this long: 300, 10m, 2h
+                         copies or fragments, but at most this long: 300, 10m, 2h
       --json             print JSON
 
 Examples:

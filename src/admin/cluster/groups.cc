@@ -1,0 +1,128 @@
+#include "admin/cluster/groups.h"
+
+#include <algorithm>
+#include <map>
+
+#include "admin/cluster/file_systems.h"
+#include "striping/code_rule.h"
+#include "striping/pools.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr size_t kChainsNamedMax = 5;
+
+// The OST has been declared lost, or a new disk has replaced it and is not rebuilt yet.
+bool hasLostItsData(const ClusterStatus& status, const ChainMember& member) {
+  const auto* ost = findOst(status, member.ost);
+  if (ost != nullptr && isLost(status, *ost)) return true;
+  return !member.complete && !member.serves() &&
+         std::ranges::count(status.config.lostTargets, member.ost, &LostTarget::index) != 0;
+}
+
+}  // namespace
+
+bool hasGroups(const ClusterStatus& status) {
+  return std::ranges::any_of(status.chains, &ChainRow::isGroup);
+}
+
+int marginOf(const ClusterStatus& status, const ChainRow& row, const std::set<uint32_t>& without) {
+  ChainRow seen = row;
+  for (auto& member : seen.members) {
+    const auto* ost = findOst(status, member.ost);
+    if (ost == nullptr || !ost->active || without.contains(member.ost))
+      member.state = MemberState::kOffline;
+  }
+  return seen.margin();
+}
+
+bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
+                    const std::set<uint32_t>& alsoLost) {
+  std::set<uint32_t> fragments;
+  for (const auto& member : row.members) {
+    if (alsoLost.contains(member.ost) || hasLostItsData(status, member)) continue;
+    // The successor in an unfinished rebuild is no source for the others.
+    if (!member.isNew || member.complete || member.serves()) fragments.insert(member.fragment);
+  }
+  return fragments.size() < (row.isGroup() ? codeOf(row.id).data : 1U);
+}
+
+ChainHealth groupHealthOf(const ClusterStatus& status, const ChainRow& row) {
+  using enum ChainHealth;
+  const int margin = marginOf(status, row);
+  if (margin < 0) return isBeyondRepair(status, row) ? kLost : kUnavailable;
+  const auto members = copiesIn(status, row);
+  if (margin == codeOf(row.id).parity) {
+    const bool moving =
+        members.size() > membersOf(row.id) || std::ranges::any_of(members, &Copy::leaving);
+    return moving ? kMoving : kHealthy;
+  }
+  // A member move of another fragment does not restore the missing one.
+  const auto restores = [&members](const Copy& member) {
+    return member.syncs && std::ranges::none_of(members, [&member](const Copy& other) {
+             return other.serves && other.fragment == member.fragment;
+           });
+  };
+  return std::ranges::any_of(members, restores) ? kRebuilding : kDegraded;
+}
+
+std::vector<ChainId> groupsThatNeed(const ClusterStatus& status, const std::set<uint32_t>& osts) {
+  std::set<uint32_t> down = osts;
+  down.insert(status.config.maintenance.begin(), status.config.maintenance.end());
+  const auto isMeant = [&osts](const ChainMember& member) {
+    return member.serves() && osts.contains(member.ost);
+  };
+  std::vector<ChainId> groups;
+  for (const auto& row : status.chains)
+    if (row.isGroup() && std::ranges::any_of(row.members, isMeant) && marginOf(status, row) >= 0 &&
+        marginOf(status, row, down) < 0)
+      groups.push_back(row.id);
+  return groups;
+}
+
+size_t rackCount(const ClusterStatus& status) {
+  std::set<std::string> racks;
+  for (const auto& ost : status.osts)
+    if (!isLost(status, ost)) racks.insert(ost.rack);
+  return racks.size();
+}
+
+Crowding crowdingOf(const ClusterStatus& status, const ChainRow& row, size_t racks) {
+  if (!row.isGroup()) return {};
+  std::map<std::string, std::set<uint32_t>> byNode, byRack;
+  for (const auto& member : row.members) {
+    const auto* ost = findOst(status, member.ost);
+    if (member.leaving || ost == nullptr || isLost(status, *ost)) continue;
+    if (!ost->nodeName().empty()) byNode[ost->nodeName()].insert(member.ost);
+    byRack[ost->rack].insert(member.ost);
+  }
+  Crowding crowding;
+  for (auto& [node, osts] : byNode)
+    if (osts.size() > 1) crowding.onOneNode.merge(osts);
+  for (auto& [rack, osts] : byRack)
+    if (racks > 1 && osts.size() > codeOf(row.id).parity) crowding.inOneRack.merge(osts);
+  return crowding;
+}
+
+std::string whyCodeDoesNotFit(const ClusterStatus& status, ParityCode code,
+                              const std::string& pool) {
+  const Pool* members = striping::findPool(status.config.pools, pool);
+  std::vector<striping::NodeInRack> nodes;
+  for (const auto& ost : status.osts) {
+    if (isLost(status, ost) || status.config.isDraining(ost.index)) continue;
+    if (members != nullptr && !std::ranges::binary_search(members->osts, ost.index)) continue;
+    nodes.push_back({.node = ost.nodeName(), .rack = ost.rack});
+  }
+  return striping::checkCode(code, nodes);
+}
+
+std::string chainList(const std::vector<ChainId>& chains) {
+  std::string text;
+  for (size_t i = 0; i < std::min(chains.size(), kChainsNamedMax); ++i)
+    text += (i == 0 ? "" : ", ") + chainName(chains[i]);
+  if (chains.size() > kChainsNamedMax)
+    text += " and " + std::to_string(chains.size() - kChainsNamedMax) + " more";
+  return text;
+}
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,113 @@
+// How tfs judges parity groups.
+#include <catch2/catch_test_macros.hpp>
+#include <cstdint>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "admin/cluster/groups.h"
+#include "admin/health/replication.h"
+
+namespace trainfs::tfs::parity_health_test {
+
+constexpr ChainId kGroup = parityGroup({.data = 4, .parity = 2}, 17);
+
+// Nine nodes in three racks, and one group on the first six.
+ClusterStatus encodedCluster() {
+  ClusterStatus status{.fsname = "trainfs", .featureLevel = kLevelParity};
+  status.chains = {{.id = kGroup, .epoch = 1}};
+  for (uint8_t ost = 0; ost < 9; ++ost) {
+    status.osts.push_back({.index = ost,
+                           .node = "n" + std::to_string(ost),
+                           .rack = "r" + std::to_string(ost % 3),
+                           .active = true});
+    if (ost < 6)
+      status.chains[0].members.push_back(
+          {.ost = ost, .state = MemberState::kServing, .complete = true, .fragment = ost});
+  }
+  return status;
+}
+
+// The kinds, each after the number of its severity.
+std::string findingsOf(const ClusterStatus& status) {
+  std::string kinds;
+  for (const auto& finding : diagnoseReplication({.source = "mds:/trainfs"}, status)) {
+    const std::string text = finding.cause + finding.effect + finding.remedy;
+    for (const char* word : {"copy", "copies", "head", "force"})
+      CHECK(text.find(word) == std::string::npos);
+    kinds += (kinds.empty() ? "" : " ") + std::to_string(static_cast<int>(finding.severity)) + ":" +
+             finding.kind;
+  }
+  return kinds;
+}
+
+void addSuccessor(ClusterStatus& status, uint8_t fragment, uint32_t ost) {
+  auto& members = status.chains[0].members;
+  members[fragment].leaving = true;
+  members.push_back(
+      {.ost = ost, .state = MemberState::kSyncing, .isNew = true, .fragment = fragment});
+}
+
+TEST_CASE("a parity group loses its margin with its OSTs") {
+  auto status = encodedCluster();
+  CHECK(findingsOf(status).empty());
+  int margin = 2;
+  for (const char* expected : {"1:parity_degraded", "1:parity_no_margin", "2:parity_unavailable"}) {
+    status.osts[margin--].active = false;
+    CHECK(findingsOf(status) == expected);
+    CHECK(replicationJson(status)["parity_margin"].get<int>() == margin);
+    CHECK(summarizeReplication(status).pending() == 1);
+  }
+  CHECK(!needsForce(status, status.chains[0]));
+  status.config.lostTargets = {{.index = 0}, {.index = 1}};
+  CHECK(findingsOf(status) == "2:parity_unavailable");
+  CHECK(isBeyondRepair(status, status.chains[0], {2}));
+  status.config.lostTargets.push_back({.index = 2});
+  CHECK(findingsOf(status) == "0:parity_lost");
+  CHECK(summarizeReplication(status).pending() == 0);
+}
+
+TEST_CASE("only the successor of a missing fragment counts as a rebuild") {
+  auto status = encodedCluster();
+  addSuccessor(status, 0, 6);
+  CHECK(findingsOf(status) == "0:parity_rebuilding 0:parity_moving");
+  status.osts[1].active = false;
+  CHECK(findingsOf(status) == "1:parity_degraded 0:parity_rebuilding");
+  addSuccessor(status, 1, 7);
+  CHECK(findingsOf(status) == "1:parity_rebuilding");
+  status.osts[2].active = false;
+  status.resyncs = {{.objectsDone = 1, .objectsTotal = 2, .objectsStuck = 1, .chain = kGroup}};
+  CHECK(findingsOf(status) == "1:parity_no_margin 1:parity_rebuilding 1:parity_rebuild_stuck");
+  CHECK(ostsOf(&status, kGroup) == std::vector<uint32_t>{0, 6, 1, 7, 2, 3, 4, 5});
+}
+
+TEST_CASE("a parity group that breaks the node or rack rule is reported") {
+  auto status = encodedCluster();
+  SECTION("two members on a node") {
+    status.osts[3].node = "n0";
+    CHECK(findingsOf(status) == "1:parity_shares_node");
+  }
+  SECTION("three members in a rack") {
+    status.osts[1].rack = "r0";
+    CHECK(findingsOf(status) == "1:parity_shares_rack");
+  }
+  SECTION("one rack, and then too few") {
+    for (auto& ost : status.osts) ost.rack = "r0";
+    CHECK(findingsOf(status).empty());
+    status.osts[8].rack = "r1";
+    CHECK(findingsOf(status) == "0:parity_shares_rack");
+  }
+}
+
+TEST_CASE("OSTs are judged together with those that are down or in maintenance") {
+  auto status = encodedCluster();
+  CHECK(groupsThatNeed(status, {0, 3, 6}).empty());
+  CHECK(groupsThatNeed(status, {0, 1, 2}).size() == 1);
+  status.config.maintenance = {0};
+  status.osts[1].active = false;
+  CHECK(findingsOf(status) == "1:parity_degraded 0:ost_maintenance");
+  CHECK(groupsThatNeed(status, {2}).size() == 1);
+  CHECK(groupsThatNeed(status, {0, 1, 8}).empty());
+}
+
+}  // namespace trainfs::tfs::parity_health_test
