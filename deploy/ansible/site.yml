@@ -76,6 +76,12 @@
       delegate_to: "{{ tfs_plan.admin }}"
       run_once: true
 
+    - name: Set the parity of the root directory
+      trainfs.cluster.admin:
+        step: parity
+      delegate_to: "{{ tfs_plan.admin }}"
+      run_once: true
+
     - name: Mount
       trainfs.cluster.host:
         step: mount

@@ -25,6 +25,13 @@ groups:
         annotations:
           summary: "{{ $labels.fs }} is degraded: {{ $labels.kind }} of {{ $labels.target }}"
           description: "Run `tfs health` for the cause and the remedy."
+      - alert: TrainfsParityNoMargin
+        expr: max by (fs) (trainfs_health_findings{kind="parity_no_margin"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "One more failure makes encoded data of {{ $labels.fs }} unreadable"
+          description: "Stop no OSS. Run `tfs health` for the OSTs to bring back."
       - alert: TrainfsKeyExpires
         expr: max by (fs, target) (trainfs_health_findings{kind="key_expires"}) > 0
         labels: {severity: warning}

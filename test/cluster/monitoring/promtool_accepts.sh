@@ -84,6 +84,7 @@ tests:
       - {series: 'trainfs_health_state{fs="a", instance="one"}', values: 2x900}
       - {series: 'trainfs_health_findings{fs="a", kind="ost_down", severity="degraded"}', values: 1x900}
       - {series: 'trainfs_health_findings{fs="a", kind="key_expires"}', values: 1x900}
+      - {series: 'trainfs_health_findings{fs="a", kind="parity_no_margin"}', values: 1x900}
       - {series: 'trainfs_health_findings{fs="a", kind="backup_held"}', values: 1x900}
       - {series: 'trainfs_health_ost_available_bytes{fs="a"}', values: 1x900}
       - {series: 'trainfs_health_ost_capacity_bytes{fs="a"}', values: 100x900}
@@ -101,7 +102,7 @@ tests:
         expr: count by (alertname) (ALERTS{alertstate="firing"})
         exp_samples:
 $(for name in NotWatched Unavailable Degraded KeyExpires BackupHeld FillingUp AlertsNotDelivered MdtFillingUp DiskFailed ClientCannotCache \
-  BucketAgentDisconnected BucketUnreachable; do
+  ParityNoMargin BucketAgentDisconnected BucketUnreachable; do
   echo "          - {labels: '{alertname=\"Trainfs$name\"}', value: 1}"
 done)
   - promql_expr_test:

@@ -10,7 +10,7 @@ from plugins.module_utils import bucket_agent, cluster, daemons, disks, mounts, 
 from plugins.plugin_utils.buckets import credentials_text, parse_buckets
 from plugins.plugin_utils.inventory import Host
 from plugins.plugin_utils.package_files import installation, read_offer
-from plugins.plugin_utils.variables import settings_of, toml_text
+from plugins.plugin_utils.variables import parity, settings_of, toml_text
 
 from model import BARE
 
@@ -130,6 +130,23 @@ class HostTest(unittest.TestCase):
         self.assertEqual([ost for ost in range(4) if waiting.chains_catching_up([chain], [ost])], [2])
         chain["members"].append({"ost": 3, "state": "serving"})
         self.assertFalse(waiting.chains_at_risk([chain], [0]) + waiting.chains_catching_up([chain], [2]))
+
+    def test_a_server_stops_only_if_its_parity_groups_stay_readable(self):
+        members = [{"ost": ost, "fragment": ost, "state": "serving"} for ost in range(6)]
+        group = {"chain": "4+2-1", "copies": 3, "parity": "4+2", "state": "healthy", "members": members}
+        self.assertFalse(waiting.chains_at_risk([group], [0, 1]))
+        self.assertIn("would be unreadable", waiting.chains_at_risk([group], [0, 1, 2])[0])
+        members[5]["state"] = "offline"
+        members.append({"ost": 6, "fragment": 0, "state": "serving"})
+        self.assertEqual([ost for ost in range(8) if waiting.chains_at_risk([group], [ost])], [1, 2, 3, 4])
+        self.assertEqual([ost for ost in range(8) if waiting.chains_catching_up([group], [ost])], [5])
+        group["state"] = "lost"
+        self.assertFalse(waiting.chains_at_risk([group], [1]) + waiting.chains_catching_up([group], [5]))
+
+    def test_only_offered_codes_are_valid(self):
+        self.assertEqual([parity(each) for each in ("4+2", "6+3", "none", False)], ["4+2", "6+3", "none", "none"])
+        for wrong in ("8+2", 6, True, ""):
+            self.assertRaises(ValueError, parity, wrong)
 
     def test_packages(self):
         for name in ("tools", "client", "server"):

@@ -41,6 +41,17 @@ class Cluster:
             raise Failure(outcome.reason)
         return outcome
 
+    def run_on_root(self, mode: str, *words: str) -> Outcome:
+        """For a command that takes a path. The mount is private, and ends with the command. `mode` is ro or rw."""
+        script = 'mount -t tmpfs none /mnt && mkdir /mnt/m && mount -t trainfs -o "$1,key=$2" "$3" /mnt/m && '
+        script += '{ key=$2; shift 3; tfs --key "$key" "$@" /mnt/m; status=$?; umount /mnt/m; exit $status; }'
+        # A mount would wait for the hosts of the source that are not replicas yet.
+        source = ",".join(each["address"] for each in self.replicas()) + f":/{self.fsname}"
+        outcome = attempt("unshare", "--mount", "sh", "-c", script, "sh", mode, self.key, source, *words)
+        if outcome.status != 0:
+            raise Failure(outcome.reason)
+        return outcome
+
     def query(self, *words: str) -> Any:
         return self.run(*words, "--json").json()
 
@@ -62,12 +73,7 @@ class Cluster:
     def osts(self) -> list[Json]:
         outcome = self.attempt("osts", "--json")
         if outcome.status == errno.ENOTTY:
-            # The tfs of release 0.2.0 takes only a path. The mount is private, and ends with the command.
-            script = 'mount -t tmpfs none /mnt && mkdir /mnt/m && mount -t trainfs -o "ro,key=$1" "$2" /mnt/m && '
-            script += '{ tfs --key "$1" osts --json /mnt/m; status=$?; umount /mnt/m; exit $status; }'
-            # A mount would wait for the hosts of the source that are not replicas yet.
-            source = ",".join(each["address"] for each in self.replicas()) + f":/{self.fsname}"
-            outcome = attempt("unshare", "--mount", "sh", "-c", script, "sh", self.key, source)
+            outcome = self.run_on_root("ro", "osts", "--json")  # The tfs of release 0.2.0 takes only a path.
         if outcome.status != 0:
             raise Failure(outcome.reason)
         wanted = ("index", "uuid", "address", "active", "lost", "node", "rack", "draining")

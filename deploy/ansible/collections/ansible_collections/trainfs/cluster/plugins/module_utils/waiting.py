@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from .cluster import Cluster
@@ -12,8 +12,9 @@ from .failed_osts import FailedOsts, failed_index, label
 from .system import Failure, Json
 
 METADATA_FINDINGS = ("no_quorum", "no_leader", "no_route", "wrong_name", "replica_", "mdt_")
-DATA_FINDINGS = ("no_osts", "ost_down", "ost_unreachable", "disk_failed", "chains_", "rebuild_")
-PROGRESS_FINDINGS = ("chains_rebuilding", "replica_lag")
+PARITY_FINDINGS = ("parity_unavailable", "parity_no_margin", "parity_degraded", "parity_rebuild")
+DATA_FINDINGS = ("no_osts", "ost_down", "ost_unreachable", "disk_failed", "chains_", "rebuild_", *PARITY_FINDINGS)
+PROGRESS_FINDINGS = ("chains_rebuilding", "parity_rebuilding", "replica_lag")
 STALLED_SECONDS = 120  # to wait while nothing catches up
 OBSTACLES_SHOWN_MAX = 20
 
@@ -39,22 +40,42 @@ def problems(health: Json, kinds: tuple[str, ...] = ("",), except_replicas: tupl
     ]
 
 
+def serving_parts(chain: Json, without: Sequence[int] = ()) -> int:
+    """The copies of a chain that serve, or the different fragments of a parity group."""
+    serving = [each for each in chain["members"] if each["state"] == "serving" and each["ost"] not in without]
+    return len({each.get("fragment", each["ost"]) for each in serving})
+
+
+def all_parts(chain: Json) -> int:
+    return sum(map(int, chain["parity"].split("+"))) if "parity" in chain else int(chain["copies"])
+
+
 def chains_at_risk(chains: list[Json], osts: list[int]) -> list[str]:
-    """The chains that already lack a copy, and would lose another if these OSTs stopped."""
+    """Those that already lack a part and would lose another if these OSTs stopped, or would become unreadable.
+
+    `tfs chain list` includes a healthy group if it has several members on one node.
+    """
     found = []
     for chain in chains:
-        serving = [member["ost"] for member in chain["members"] if member["state"] == "serving"]
-        if len(serving) < chain["copies"] and set(serving) & set(osts):
-            found.append(f"chain {chain['chain']} has {len(serving)} of {chain['copies']} copies")
+        now, left, parts = serving_parts(chain), serving_parts(chain, osts), all_parts(chain)
+        if left == now or chain.get("state") == "lost":
+            continue
+        name = chain["chain"]
+        if "parity" not in chain:
+            found += [f"chain {name} has {now} of {parts} copies"] * (now < parts)
+        elif left < int(chain["parity"].partition("+")[0]):
+            found.append(f"parity group {name} would be unreadable, with {left} of {parts} fragments")
+        elif now < parts:
+            found.append(f"parity group {name} has {now} of {parts} fragments")
     return found
 
 
 def chains_catching_up(chains: list[Json], osts: list[int]) -> list[str]:
-    """The chains that lack a copy which one of these OSTs has yet to provide."""
+    """The chains and parity groups that lack a part which one of these OSTs has yet to provide."""
     return [
         f"{target_name('ost', member['ost'])} has not caught up in chain {chain['chain']}"
         for chain in chains
-        if sum(member["state"] == "serving" for member in chain["members"]) < chain["copies"]
+        if serving_parts(chain) < all_parts(chain) and not ("parity" in chain and chain["state"] == "lost")
         for member in chain["members"]
         if member["ost"] in osts and member["state"] != "serving"
     ]

@@ -95,6 +95,14 @@ def complete(cluster: Cluster, request: Json) -> Json:
     return {"changed": bool(request["parameters"])}
 
 
+def parity(cluster: Cluster, request: Json) -> Json:
+    code = request["code"]
+    if cluster.run_on_root("ro", "getstripe", "--parity").output.split()[-1:] == [code]:
+        return {}
+    cluster.run_on_root("rw", "setstripe", "--parity", code)
+    return {"changed": True, "what": f"set the parity of the root directory to {code}"}
+
+
 def level(cluster: Cluster, request: Json) -> Json:
     before = cluster.query("upgrade", "--status")
     if before["level"] >= before["highest_level"]:
@@ -135,6 +143,7 @@ STEPS: dict[str, Callable[[Cluster, Json], Json]] = {
     "replace_lock": replace_lock,
     "wait": wait,
     "complete": complete,
+    "parity": parity,
     "level": level,
     "withdraw": withdraw,
 }

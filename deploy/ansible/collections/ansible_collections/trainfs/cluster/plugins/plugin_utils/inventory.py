@@ -42,6 +42,7 @@ class Host:
     write_behind: bool | None = None
     queued_renames: bool | None = None
     trash: int | None = None  # seconds
+    parity: str = ""  # a code, or "none"
     wait_seconds: int = 3600
     raise_level: bool = False
     fsck: bool = True

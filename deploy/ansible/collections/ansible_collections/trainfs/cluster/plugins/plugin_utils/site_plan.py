@@ -13,8 +13,10 @@ from .key_plan import KEYS_OF_ROLE, daemon_keys, needed_keys, plan_keys
 from .package_files import other_version
 from .planning import Planner
 from .report import Messages, listed
+from .variables import PARITY_NODES_MIN
 
 COPIES = 3
+PARITY_LEVEL = 18
 
 
 class SitePlanner(Planner):
@@ -37,6 +39,7 @@ class SitePlanner(Planner):
             self.plan_mount(host)
         self.plan_restarts(restarts, reconfigure=True)
         self.plan_completion(indexes)
+        self.plan_parity()
         self.on_admin("verify", until="healthy")
         return self.finish()
 
@@ -255,6 +258,19 @@ class SitePlanner(Planner):
             self.on_admin(
                 "complete", what, osts_by_host=osts, nodes_min=nodes_min, parameters=parameters, agents=agents
             )
+
+    def plan_parity(self) -> None:
+        """Only a mount shows the present setting, so the step itself finds out whether anything changes."""
+        code, nodes = self.common.parity, len(self.inventory.members["oss"])
+        if nodes < PARITY_NODES_MIN.get(code, 0):
+            self.mistakes.add(
+                f"trainfs_parity: {code} needs {PARITY_NODES_MIN[code]} hosts in trainfs_oss, so that any one can be "
+                f"rebuilt, but there are {nodes}"
+            )
+        elif code and self.cluster and self.cluster["level"] >= PARITY_LEVEL:
+            self.on_admin("parity", code=code)
+        elif code in PARITY_NODES_MIN and self.cluster:
+            self.notes.add(f"trainfs_parity needs feature level {PARITY_LEVEL}; run site.yml again after an upgrade")
 
     def expected_agents(self) -> dict[str, str]:
         """The name in `tfs bucket status` of the agent of each host."""

@@ -22,6 +22,7 @@ RESERVED_KEYS = {
     AGENT: ("source", "key", "bucket"),
 }
 ADDRESSES_MAX = 16
+PARITY_NODES_MIN = {"4+2": 7, "6+3": 10}  # by code
 UNIT_SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 TRASH_SECONDS_DEFAULT, TRASH_SECONDS_MAX = 86400, 365 * 86400
 
@@ -70,6 +71,16 @@ def trash_seconds(value: Any) -> int:
     if not re.fullmatch(r"[0-9]+|([0-9]+[smhdw])+", word) or total > TRASH_SECONDS_MAX:
         raise ValueError(f"is {value!r}, but must be off or a duration such as 24h, of at most 365d")
     return total
+
+
+def parity(value: Any) -> str:
+    """YAML turns `off` into a boolean."""
+    word = str(value).lower()
+    if word in ("none", "off", "false", "no"):
+        return "none"
+    if word not in PARITY_NODES_MIN:
+        raise ValueError(f"is {value!r}, but must be {', '.join(PARITY_NODES_MIN)} or none")
+    return word
 
 
 def path(value: Any) -> str:
@@ -135,6 +146,7 @@ CLUSTER_VARIABLES: dict[str, Callable[[Any], Any]] = {
     "write_behind": switch,
     "queued_renames": switch,
     "trash": trash_seconds,
+    "parity": parity,
     "wait_seconds": seconds,
     "raise_level": switch,
     "fsck": switch,
