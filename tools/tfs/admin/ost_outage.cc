@@ -96,7 +96,10 @@ int previewLoss(const Mount& mount, const OstChoice& choice) {
   std::vector<ChainId> lost, waiting, rebuilt;
   for (const auto& row : status.chains) {
     if (std::ranges::none_of(row.members, isMeant, &ChainMember::ost)) continue;
-    if (isBeyondRepair(status, row, osts))
+    std::set<uint32_t> useless;
+    for (const auto& member : row.members)
+      if (isMeant(member.ost) || (!member.complete && !member.serves())) useless.insert(member.ost);
+    if (isBeyondRepair(status, row, useless))
       lost.push_back(row.id);
     else
       (marginOf(status, row, osts) < 0 ? waiting : rebuilt).push_back(row.id);
@@ -107,7 +110,7 @@ int previewLoss(const Mount& mount, const OstChoice& choice) {
                   .c_str());
   };
   std::puts("Chains and parity groups that would be");
-  print("lost for good:", lost);
+  print("lost, or left with stale data:", lost);
   print("unreadable until other OSTs return:", waiting);
   print("readable, and due for a rebuild:", rebuilt);
   std::puts("Files with one copy on these OSTs would be lost too. Nothing has changed.");

@@ -7,6 +7,7 @@
 
 #include "admin/cluster/groups.h"
 #include "tfs/doctor/examination.h"
+#include "tiering/rules.h"
 #include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
@@ -19,6 +20,11 @@ void checkCodes(Examination& exam) {
   if (const Layout& layout = exam.seen.defaultLayout; layout.parity && !layout.components.empty())
     users.try_emplace({layout.parity, layout.components.back().pool},
                       "the default layout asks for it");
+  if (const auto rules = tiering::decodeRules(status.config.tierRules))
+    for (const auto& rule : rules->rules)
+      for (const PoolTier& each : status.config.tiers)
+        if (rule.parity && each.tier == rule.tier)
+          users.try_emplace({rule.parity, each.pool}, "a tier rule asks for it");
   for (const auto& [use, user] : users) {
     const auto& [code, pool] = use;
     const auto obstacle = whyCodeDoesNotFit(status, code, pool);
