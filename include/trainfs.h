@@ -154,7 +154,8 @@ int trainfs_closedir(trainfs_dir* directory);
 int trainfs_get_layout(trainfs_volume* volume, const char* path, char* buffer, size_t size);
 /* Of an empty file, or the default of a directory. EEXIST: the file has data. */
 int trainfs_set_layout(trainfs_volume* volume, const char* path, const char* layout);
-/* Gives a file 1 to 3 copies. It returns when the data has been copied. */
+/* Gives a file 1 to 3 copies. It returns when the data has been copied. An erasure-coded file
+ * counts as 3 copies, because it is as safe; any other number decodes it. */
 int trainfs_set_copies(trainfs_volume* volume, const char* path, uint32_t copies);
 
 struct trainfs_copy {
@@ -163,7 +164,7 @@ struct trainfs_copy {
 };
 struct trainfs_block {
   uint64_t offset, length;
-  uint32_t copy_count; /* that serve reads now; 0 also for a hole, and for data on the MDT */
+  uint32_t copy_count; /* that serve reads now; 0 for a hole, data on the MDT or encoded data */
   struct trainfs_copy copies[5];
 };
 /* Describes the file from `offset` on, in up to `count` consecutive blocks. Returns 0 at its end.

@@ -6,6 +6,18 @@
 #include <mutex>
 
 namespace trainfs::client {
+namespace {
+
+// A chain needs one complete member, and a parity group as many fragments as it has for data.
+bool mayServeAgain(const ChainRow& row) {
+  if (!row.isGroup()) return std::ranges::any_of(row.members, &ChainMember::complete);
+  std::unordered_set<uint8_t> fragments;
+  for (const ChainMember& member : row.members)
+    if (member.complete) fragments.insert(member.fragment);
+  return fragments.size() >= codeOf(row.id).data;
+}
+
+}  // namespace
 
 DataTags::Chains DataTags::update(const ClusterMap& map) {
   const std::lock_guard lock(mutex_);
@@ -16,8 +28,8 @@ DataTags::Chains DataTags::update(const ClusterMap& map) {
   for (const auto& ost : map.osts)
     if (take(ost.index, {ost.dataTag, ost.active, ost.lost})) changed.insert(ost.index);
   for (const auto& row : map.chains) {
-    const bool serves = row.head() != nullptr;
-    const bool lost = !serves && std::ranges::none_of(row.members, &ChainMember::complete);
+    const bool serves = row.isGroup() ? row.margin() >= 0 : row.head() != nullptr;
+    const bool lost = !serves && !mayServeAgain(row);
     if (take(row.id.value, {row.verifier, serves, lost})) changed.insert(row.id.value);
   }
   return changed;

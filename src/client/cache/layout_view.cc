@@ -59,7 +59,9 @@ uint64_t LayoutView::stripeWidthAt(uint64_t offsetBytes) const {
   if (auto index =
           inode_.layout ? striping::componentAt(*inode_.layout, offsetBytes) : std::nullopt) {
     const auto& component = inode_.layout->components[*index];
-    if (component.chains.size() > 1) return component.chains.size() * component.stripeBytes;
+    // One chunk of an encoded file already spans several OSTs.
+    if (component.chains.size() > 1 || inode_.layout->isEncoded())
+      return component.chains.size() * component.stripeBytes;
   }
   return 0;
 }

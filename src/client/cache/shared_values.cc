@@ -32,7 +32,7 @@ std::shared_ptr<const Layout> SharedValues::share(const Layout& layout) {
   constexpr uint64_t kMultiplier = 0x9e3779b97f4a7c15;
   constexpr int kWeakBits = 32;
   uint64_t hash = layout.generation + layout.source.value;
-  size_t bytes = 0;
+  size_t bytes = layout.former.size() * sizeof(Component);
   auto mix = [&hash](uint64_t value) { hash = (hash + value + 1) * kMultiplier; };
   for (const auto& component : layout.components) {
     mix(component.endBytes);

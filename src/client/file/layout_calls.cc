@@ -72,6 +72,8 @@ void beginMove(MdsClient& mds, MoveStart start, Answer<MoveState> answer) {
     request.setUnshare(start.unshare);
     request.setSameChains(start.sameChains);
     request.setByAdministrator(start.byAdministrator);
+    request.setDataFragments(start.encodeAs.data);
+    request.setParityFragments(start.encodeAs.parity);
     return call.send();
   };
   askAboutMove(mds, inode, std::move(send), std::move(answer));

@@ -22,6 +22,7 @@ struct MoveStart {
   uint32_t ifGeneration = 0;
   bool dryRun = false;
   bool unshare = false, sameChains = false, byAdministrator = false;
+  ParityCode encodeAs = {};
 };
 
 struct MoveState {

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "striping/layout.h"
-#include "striping/seek.h"
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::client {
@@ -15,14 +14,6 @@ namespace {
 constexpr uint64_t kChunkBytes = kMoveBufferBytes / 2;
 constexpr uint64_t kWindowBytes = 256 * kMiB;  // whose checksums are compared at once
 constexpr size_t kClonesAtOnce = 64;
-
-uint64_t blocksIn(uint64_t bytes) {
-  return (bytes + kBlockBytes - 1) / kBlockBytes;
-}
-
-bool hasNoData(const std::vector<uint64_t>& checksums) {
-  return std::ranges::all_of(checksums, [](uint64_t each) { return each == kNoDataChecksum; });
-}
 
 }  // namespace
 
@@ -79,29 +70,31 @@ Status FileCopy::pass(const MoveState& state) {
 }
 
 int FileCopy::check() const {
-  const uint16_t mdt = state_->source.attributes.inode.birthMdt();
+  const InodeId inode = state_->source.attributes.inode;
   for (const Layout* layout : {state_->source.layout.get(), &state_->target})
-    for (const auto& component : layout->components)
-      for (const ChainId chain : component.chains)
-        if (parts_.data.isDown(mdt, chain)) return EHOSTDOWN;
+    if (hasDownChain(parts_.data, inode, *layout)) return EHOSTDOWN;
   return parts_.pace(0, state_->pause != 0) ? 0 : EINTR;
 }
 
 Status FileCopy::compareAndCopy(FileRange file) {
+  const MoveIo io{.data = parts_.data,
+                  .inode = state_->source.attributes.inode,
+                  .check = [this] { return check(); },
+                  .unwanted = unwanted_};
   const uint64_t end = file.endBytes();
   for (uint64_t offset = file.offsetBytes; offset < end;) {
     const FileRange window{offset, std::min(kWindowBytes, end - offset)};
-    const auto source = checksums(*state_->source.layout, window);
+    const auto source = fetchChecksums(io, *state_->source.layout, window);
     if (!source) return source.error();
-    const auto target = checksums(state_->target, window);
+    const auto target = fetchChecksums(io, state_->target, window);
     if (!target) return target.error();
     if (auto copied = copyDifferences(window, *source, *target); !copied) return copied;
     offset = window.endBytes();
     if (offset == end || !hasNoData(*source) || !hasNoData(*target)) continue;
     // A sparse file can be far too long to compare window by window.
-    const auto inSource = nextData(*state_->source.layout, {offset, end - offset});
+    const auto inSource = findData(io, *state_->source.layout, {offset, end - offset});
     if (!inSource) return inSource.error();
-    const auto inTarget = nextData(state_->target, {offset, end - offset});
+    const auto inTarget = findData(io, state_->target, {offset, end - offset});
     if (!inTarget) return inTarget.error();
     const uint64_t next = std::min(*inSource, *inTarget);
     offset = next >= end ? end : next / kBlockBytes * kBlockBytes;
@@ -109,8 +102,8 @@ Status FileCopy::compareAndCopy(FileRange file) {
   return Done{};
 }
 
-Status FileCopy::copyDifferences(FileRange window, const Checksums& source,
-                                 const Checksums& target) {
+Status FileCopy::copyDifferences(FileRange window, const BlockChecksums& source,
+                                 const BlockChecksums& target) {
   for (size_t first = 0; first < source.size();) {
     if (source[first] == target[first]) {
       ++first;
@@ -128,46 +121,6 @@ Status FileCopy::copyDifferences(FileRange window, const Checksums& source,
     first = last;
   }
   return Done{};
-}
-
-Result<FileCopy::Checksums> FileCopy::checksums(const Layout& layout, FileRange window) {
-  const InodeId inode = state_->source.attributes.inode;
-  Checksums blocks(blocksIn(window.lengthBytes), kNoDataChecksum);
-  std::vector<SearchPiece> pieces;
-  for (const auto& extent : striping::objectRanges(inode, layout, window, false))
-    pieces.push_back({extent, striping::exists(layout, extent.object)});
-  if (pieces.empty()) return blocks;
-  Pending<std::vector<Checksums>> pending;
-  parts_.data.checksums(pieces, pending.completion(), unwanted_);
-  const auto replies = pending.wait([this] { return check(); });
-  if (!replies) return replies.error();
-  for (size_t i = 0; i < pieces.size(); ++i) {
-    const auto& extent = pieces[i].extent;
-    const auto& reply = replies->at(i);
-    if (reply.size() != blocksIn(extent.lengthBytes)) return Errno(EPROTO);
-    for (size_t block = 0; block < reply.size(); ++block) {
-      const uint64_t offset =
-          striping::fileOffset(layout, extent.object.component, extent.object.stripe,
-                               extent.objectOffsetBytes + (block * kBlockBytes));
-      blocks.at((offset - window.offsetBytes) / kBlockBytes) = reply[block];
-    }
-  }
-  return blocks;
-}
-
-Result<uint64_t> FileCopy::nextData(const Layout& layout, FileRange range) {
-  const auto search =
-      striping::searchIn(state_->source.attributes.inode, layout, range, Sought::kData, false);
-  if (search.ranges.empty()) return search.firstBytes;
-  std::vector<SearchPiece> pieces;
-  pieces.reserve(search.ranges.size());
-  for (const auto& extent : search.ranges)
-    pieces.push_back({extent, striping::exists(layout, extent.object)});
-  Pending<std::vector<uint64_t>> pending;
-  parts_.data.seek(std::move(pieces), Sought::kData, pending.completion());
-  const auto found = pending.wait([this] { return check(); });
-  if (!found) return found.error();
-  return striping::firstFound(layout, search, *found);
 }
 
 Status FileCopy::copy(FileRange range) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/file/layout_calls.h"
+#include "client/move/block_search.h"
 #include "client/move/mover.h"
 #include "client/move/pending.h"
 #include "client/oss/data_client.h"
@@ -45,13 +46,11 @@ class FileCopy {
     ChainId chain;
     uint64_t verifier = 0;  // of the unsynced changes; 0: there are none
   };
-  using Checksums = std::vector<uint64_t>;  // one for each block of a range
 
   int check() const;
   Status compareAndCopy(FileRange file);
-  Status copyDifferences(FileRange window, const Checksums& source, const Checksums& target);
-  Result<Checksums> checksums(const Layout& layout, FileRange window);
-  Result<uint64_t> nextData(const Layout& layout, FileRange range);
+  Status copyDifferences(FileRange window, const BlockChecksums& source,
+                         const BlockChecksums& target);
   Status copy(FileRange range);
   Status copyChunk(FileRange chunk);
   Status punch(FileRange range);

@@ -10,7 +10,9 @@
 #include <utility>
 
 #include "client/client.h"
+#include "client/oss/chain_demand.h"
 #include "striping/layout.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::client {
 namespace {
@@ -33,15 +35,42 @@ class InheritedMove : public std::enable_shared_from_this<InheritedMove> {
     spdlog::warn("file {:x}: cancelling a move that the previous client process had begun",
                  id_.inode.value);
     releaseWriters();
-    client_.data().fencePredecessor(std::move(objects_), [self = shared_from_this()] {
-      self->isFenced_ = true;
-      self->end(kRepeatFirst);
-    });
+    fence(kMembersAttemptsMax);
   }
 
  private:
   static constexpr std::chrono::milliseconds kRepeatFirst{100}, kRepeatLast{200'000};
   static constexpr std::chrono::seconds kReleaseEvery{1};
+  // The row of a parity group may arrive later than the session. A group may also be gone.
+  static constexpr std::chrono::milliseconds kMembersEvery{200};
+  static constexpr int kMembersAttemptsMax = 300;
+
+  // An encoding records whole objects. All fragments of one use the same port of their OSSs, so
+  // each member of its group is fenced through the chain that consists of its OST alone.
+  void fence(int attemptsLeft) {
+    const uint16_t mdt = id_.inode.birthMdt();
+    std::vector<ObjectRef> fenced;
+    bool lacksMembers = false;
+    for (const ObjectRef& each : objects_) {
+      if (!isParityGroup(each.chain)) {
+        fenced.push_back(each);
+        continue;
+      }
+      if (ChainDemand* demand = client_.chainDemand()) (void)demand->require(mdt, each.chain);
+      const auto members = client_.data().servingCopies(mdt, each.chain);
+      lacksMembers = lacksMembers || members.empty();
+      for (const CopyPlace& member : members)
+        fenced.push_back({.object = fragmentId(each.object, 0), .chain = {member.ost}});
+    }
+    const auto self = shared_from_this();
+    if (lacksMembers && attemptsLeft > 0)
+      return client_.alarms().after(kMembersEvery,
+                                    [self, attemptsLeft] { self->fence(attemptsLeft - 1); });
+    client_.data().fencePredecessor(std::move(fenced), [self] {
+      self->isFenced_ = true;
+      self->end(kRepeatFirst);
+    });
+  }
 
   // The fence can wait for an OST that is down, and the file's writers must not.
   void releaseWriters() {

@@ -15,6 +15,8 @@ class Client;
 
 // A move holds about this much memory.
 inline constexpr uint64_t kMoveBufferBytes = 8 * kMiB;
+// An encoding holds two rows with their parity: at most this much with the codes that are offered.
+inline constexpr uint64_t kEncodingBufferBytes = 18 * kMiB;
 
 struct MoveRequest {
   InodeId inode;
@@ -45,6 +47,8 @@ struct MoveResult {
   // ENOSPC: it does not fit. EINTR: `pace` has cancelled the move. EOPNOTSUPP: the feature level is
   // too low. EPERM: a sealed file would lose copies. After any error the file has its old layout
   // or, rarely, the new one.
+  // Only for an encoding: ETXTBSY: the file has a writer, or was changed. EDOM: it is too small.
+  // EALREADY: it has that code in that pool. ERANGE: the pool does not allow the code.
   int error = 0;
   std::string message = {};  // for the user, without the file's name
   uint64_t bytesCopied = 0;

@@ -73,8 +73,10 @@ int Unsharer::attempt(const Task& task) {
     case EHOSTDOWN:
       return EAGAIN;
     default:
-      spdlog::warn("inode {:#x}: cannot copy the data that it shares with clones: {}",
-                   task.file.value, result.message);
+      spdlog::warn("inode {:#x}: cannot {}: {}", task.file.value,
+                   node->layout->isEncoded() ? "decode it for a change"
+                                             : "copy the data that it shares with clones",
+                   result.message);
       return result.error == ENOSPC ? ENOSPC : EIO;
   }
 }

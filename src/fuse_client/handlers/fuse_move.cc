@@ -24,8 +24,9 @@ using Work = decltype(MoveJobs::Description::run);
 Result<Work> workFor(Request& request, const KernelHandle& handle, const MoveJobRequest& wanted) {
   Client& client = request.client();
   const InodeId inode = handle.file.inode->id;
-  if (wanted.kind > MoveJobKind::kForgetDirectory) return Errno(EINVAL);
-  if (wanted.kind >= MoveJobKind::kProbeRoundTrip) {
+  if (wanted.kind > MoveJobKind::kEncodeDryRun) return Errno(EINVAL);
+  const bool encodes = wanted.kind >= MoveJobKind::kEncode;
+  if (!encodes && wanted.kind >= MoveJobKind::kProbeRoundTrip) {
     if (wanted.milliseconds > kProbeMillisecondsMax) return Errno(EINVAL);
     if (!handle.file.writing || !handle.file.mappable) return Errno(EBADF);
     const Probe probe{wanted.kind, inode, std::chrono::milliseconds(wanted.milliseconds)};
@@ -42,15 +43,19 @@ Result<Work> workFor(Request& request, const KernelHandle& handle, const MoveJob
   if (request.mount().isReadOnly()) return Errno(EROFS);
   auto parsed = striping::parseLayout(wanted.layout.str());
   if (!parsed.error.empty()) return Errno(EINVAL);
-  MoveRequest move{.inode = inode,
-                   .target = std::move(parsed.layout),
-                   .node = wanted.node.str(),
-                   .rack = wanted.rack.str(),
-                   .ifGeneration = wanted.generation,
-                   .block = wanted.kind == MoveJobKind::kBlockingMove,
-                   .dryRun = wanted.kind == MoveJobKind::kDryRun,
-                   .withClones = request.identity().uid == 0,
-                   .byAdministrator = request.identity().uid == 0};
+  const ParityCode code = encodes ? std::exchange(parsed.layout.parity, {}) : ParityCode{};
+  if (encodes && !code) return Errno(EINVAL);
+  MoveRequest move{
+      .inode = inode,
+      .target = std::move(parsed.layout),
+      .node = wanted.node.str(),
+      .rack = wanted.rack.str(),
+      .ifGeneration = wanted.generation,
+      .block = wanted.kind == MoveJobKind::kBlockingMove,
+      .dryRun = wanted.kind == MoveJobKind::kDryRun || wanted.kind == MoveJobKind::kEncodeDryRun,
+      .withClones = request.identity().uid == 0,
+      .byAdministrator = request.identity().uid == 0,
+      .encodeAs = code};
   auto caller = request.identity().uid == 0 ? request.identity() : request.identityWithGroups();
   return Work([&client, caller = std::move(caller), move = std::move(move)](const MovePace& pace) {
     return moveFor(caller, client, move, pace);

@@ -153,6 +153,7 @@ JobOutcome readReplica(Client& client, const ReplicaName& replica, const MovePac
   const Layout& layout = *node->layout;
   if (replica.generation != 0 && replica.generation != layout.generation)
     return {ESTALE, "its layout has changed meanwhile"};
+  if (layout.isEncoded()) return {EINVAL, "it is erasure coded, and has no replicas"};
   if (replica.component >= layout.components.size() ||
       replica.stripe >= layout.components[replica.component].chains.size() ||
       replica.ost >= kSingleOstChains)

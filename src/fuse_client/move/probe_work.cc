@@ -86,9 +86,14 @@ class ProbeRun {
   // Addresses each copy through the chain that consists of its OST alone.
   Result<uint64_t> evict(const std::vector<striping::PlacedObject>& objects) {
     std::vector<ObjectRef> copies;
-    for (const auto& each : objects)
+    for (const auto& each : objects) {
+      if (isParityGroup(each.chain)) {
+        copies.push_back({each.object, each.chain});  // this reaches all its fragments
+        continue;
+      }
       for (const auto& copy : client_.data().servingCopies(probe_.inode.birthMdt(), each.chain))
         copies.push_back({each.object, {copy.ost}});
+    }
     Pending<std::vector<ObjectFigures>> pending;
     client_.data().evict(std::move(copies), pending.completion());
     const auto found = wait(pending);

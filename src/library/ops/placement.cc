@@ -42,6 +42,7 @@ trainfs_block blockAt(Client& client, InodeId file, const Layout& layout, uint64
   if (!index) return block;
   const Component& component = layout.components[*index];
   block.length = component.endBytes - offsetBytes;
+  if (layout.isEncoded()) return block;  // no node has a copy
   const auto plan = component.instantiated() ? striping::split(file, layout, {offsetBytes, 1})
                                              : striping::Split{};
   if (plan.extents.empty()) return block;
@@ -58,7 +59,7 @@ trainfs_block blockAt(Client& client, InodeId file, const Layout& layout, uint64
 bool awaitChains(Client& client, InodeId file, const Layout& layout) {
   constexpr std::chrono::seconds kChainsWait{60};
   client::ChainDemand* demand = client.chainDemand();
-  if (demand == nullptr) return true;
+  if (demand == nullptr || layout.isEncoded()) return true;
   std::vector<ChainId> missing;
   for (const Component& component : layout.components)
     for (const ChainId chain : component.chains)
