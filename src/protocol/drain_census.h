@@ -15,7 +15,7 @@ struct OstUse {
 struct DrainCensus {
   std::map<uint32_t, OstUse> osts;
   std::map<std::string, uint64_t> poolBytes;  // of single-copy stripes; no name: no pool
-  std::map<uint32_t, uint64_t> chainBytes;    // of one copy of replicated stripes
+  std::map<uint32_t, uint64_t> chainBytes;    // of one copy or fragment of their stripes
 
   // `Message` has the field `loads`.
   template <typename Message>

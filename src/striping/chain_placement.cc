@@ -64,7 +64,7 @@ ChainPlacer::ChainPlacer(const std::vector<ChainRow>& rows, std::string_view poo
   uint64_t least = UINT64_MAX;
   uint64_t most = 0;
   for (const ChainRow& row : rows) {
-    if (row.copies() != copies || row.pool != pool) continue;
+    if (row.isGroup() || row.copies() != copies || row.pool != pool) continue;
     Chain chain = assess(row);
     if (chain.grade == Grade::kUnusable) continue;
     anyFull_ |= chain.grade == Grade::kFull;

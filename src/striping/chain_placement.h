@@ -26,7 +26,7 @@ struct ReplicaOst {
 // choice depends on its number of stripes, not on the number of chains.
 class ChainPlacer {
  public:
-  // Ignores the rows of other pools and other numbers of copies.
+  // Ignores parity groups, and the rows of other pools and other numbers of copies.
   ChainPlacer(const std::vector<ChainRow>& rows, std::string_view pool, uint32_t copies,
               std::vector<ReplicaOst> osts, uint64_t imbalancePercent = kImbalancePercent);
 

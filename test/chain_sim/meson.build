@@ -12,6 +12,8 @@ foreach source : [
     'oss/store/object_cleaner.cc', 'oss/store/block_scrubber.cc',
     'oss/store/object_store_stream.cc',
     'oss/store/range_lock.cc', 'mds/cluster/chains/member_choice.cc', 'mds/cluster/chains/supervisor.cc',
+    'mds/cluster/chains/adoption.cc', 'mds/cluster/chains/group_transitions.cc',
+    'mds/cluster/chains/supervisor_groups.cc', 'mds/cluster/chains/supervisor_new_groups.cc',
     'mds/cluster/chains/supervisor_plans.cc', 'mds/cluster/chains/table.cc', 'mds/cluster/chains/transitions.cc',
     'protocol/bulk.cc', 'protocol/chain.cc', 'protocol/object_id.cc']
   chain_sim_product += files('../../src' / source)

@@ -210,7 +210,8 @@ interface ChainKeeper {
   # comparable only within this capability.
 
   want @1 (pool :Text, copies :UInt8) -> ();
-  # Placement needs such chains. MDT0 creates them as far as the OSTs allow it.
+  # Placement needs such chains. MDT0 creates them as far as the OSTs allow it. From feature level 18 on, `copies` may
+  # also be the top byte of a parity group's ID.
 }
 
 struct ReplicationStatus {

@@ -16,6 +16,7 @@ constexpr size_t kDecodedUpdatesMax = 256;
 ChainRoutes::ChainRoutes(const std::vector<ChainRow>& rows) {
   routes_.reserve(rows.size());
   for (const auto& row : rows) {
+    if (row.isGroup()) continue;  // the load generator reads no encoded files
     Route route{.chain = row.id, .epoch = row.epoch};
     for (const auto& member : row.members)
       if (member.serves()) route.osts.at(route.serving++) = static_cast<uint16_t>(member.ost);

@@ -77,6 +77,7 @@ std::optional<ChainRow> Adoption::decide(const Candidate& candidate, Moment now)
   const bool hasWaited = now >= candidate.since + patience_;
   const bool isSettled = needed != 0 && heard == needed;
   if (!isSettled && !(hasWaited && (needed == 0 || 2 * knowing > needed))) return std::nullopt;
+  if (row.isGroup()) return adoptedGroup(candidate);
   // One that has missed the last epoch may have missed changes too.
   const auto isCurrent = [&](const ChainMember& member) {
     const auto known = candidate.epochs.find(member.ost);
@@ -92,6 +93,21 @@ std::optional<ChainRow> Adoption::decide(const Candidate& candidate, Moment now)
   if (row.head() == nullptr)
     for (auto& member : row.members)
       if (member.state == MemberState::kSyncing) member.state = MemberState::kOffline;
+  return row;
+}
+
+// A member that has missed epochs has missed no fragments. But the row may not be the last one if
+// an OST has not reported. That OST may have left the group, or have joined it again.
+ChainRow Adoption::adoptedGroup(const Candidate& candidate) const {
+  ChainRow row = *candidate.row;
+  std::erase_if(row.former, [&](uint32_t ost) { return !reported_.contains(ost); });
+  for (auto& member : row.members) {
+    if (!reported_.contains(member.ost))
+      member.isNew = true;  // it stays complete, so rebuilds that need it wait
+    else if (!candidate.epochs.contains(member.ost))
+      forgetData(member);
+    if (member.isNew) member.state = MemberState::kOffline;
+  }
   return row;
 }
 

@@ -15,6 +15,7 @@
 namespace trainfs::mds::chains {
 
 // No member serves it or counts as complete, so only adoption or `tfs chain force` revives it.
+// A parity group cannot be forced.
 ChainRow suspended(ChainRow row);
 bool isSuspended(const ChainRow& row);
 
@@ -38,6 +39,7 @@ class Adoption {
     std::map<uint32_t, uint32_t> epochs;  // that each OST has reported
   };
   std::optional<ChainRow> decide(const Candidate& candidate, Moment now) const;
+  ChainRow adoptedGroup(const Candidate& candidate) const;
 
   Moment patience_, deadline_;
   bool isActive_ = false;

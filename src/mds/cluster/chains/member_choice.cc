@@ -28,13 +28,28 @@ std::vector<uint32_t> chainsInCommon(const ChainTable& table, Sites members) {
 
 // With only two racks, the third copy joins the second, so that data crosses racks once.
 bool crossesRacksAgain(Sites members, const Site& site, PlacementRules rules) {
-  if (members.size() != 2 || members[0]->rack == members[1]->rack) return false;
+  if (rules.perRackMax != 0 || members.size() != 2 || members[0]->rack == members[1]->rack)
+    return false;
   return site.rack != members[1]->rack && (rules.twoRacks || site.rack == members[0]->rack);
+}
+
+uint32_t flawsOfGroup(Sites members, uint32_t perRackMax) {
+  uint32_t flaws = 0;
+  for (size_t i = 0; i < members.size(); ++i) {
+    uint32_t inRack = 1;
+    for (const Site* earlier : members.first(i)) {
+      if (earlier->node == members[i]->node) flaws += kSharedNodeFlaw;
+      if (earlier->rack == members[i]->rack) ++inRack;
+    }
+    if (inRack > perRackMax) ++flaws;
+  }
+  return flaws;
 }
 
 }  // namespace
 
 uint32_t flawsOf(Sites members, PlacementRules rules) {
+  if (rules.perRackMax != 0) return flawsOfGroup(members, rules.perRackMax);
   uint32_t flaws = 0;
   size_t racks = 0;
   for (size_t i = 0; i < members.size(); ++i) {

@@ -29,6 +29,7 @@ using Sites = std::span<const Site* const>;
 struct PlacementRules {
   bool twoRacks = false;    // three copies need only two racks
   bool shareNodes = false;  // members may be on one node if there is no other choice
+  uint32_t perRackMax = 0;  // only for a parity group, in place of the rule for copies
 };
 
 // 0 if the members are as far apart as the rules ask. A shared node counts more than shared racks.

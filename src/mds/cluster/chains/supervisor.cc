@@ -2,12 +2,20 @@
 
 #include <algorithm>
 
+#include "mds/cluster/chains/adoption.h"
+#include "mds/cluster/chains/group_transitions.h"
+
 namespace trainfs::mds::chains {
 
 namespace {
 
 constexpr Duration kPlanningPause = std::chrono::milliseconds(500);
 constexpr Duration kComplaintMemory = std::chrono::minutes(1);
+constexpr Duration kGroupCheckPause = std::chrono::seconds(1);
+
+bool registerMember(ChainRow& row, const Presence& presence) {
+  return row.isGroup() ? group::registered(row, presence) : registered(row, presence);
+}
 
 }  // namespace
 
@@ -15,7 +23,7 @@ Supervisor::Supervisor(ChainTable table, Duration term, std::function<uint64_t()
                        Instant now)
     : table_(std::move(table)), term_(term), random_(std::move(random)), start_(now) {
   for (const auto& [id, row] : table_.rows()) {
-    kinds_.emplace(row.pool, row.copies());
+    kinds_.emplace(row.pool, kindOf(row.id));
     unsettled_.insert(id);
   }
 }
@@ -28,8 +36,8 @@ void Supervisor::setConfig(ClusterConfig config) {
   nextPlanning_ = {};
 }
 
-void Supervisor::want(const std::string& pool, uint32_t copies) {
-  if (kinds_.emplace(pool, copies).second) mayLackChains_ = true;
+void Supervisor::want(const std::string& pool, uint32_t kind) {
+  if (kinds_.emplace(pool, kind).second) mayLackChains_ = true;
 }
 
 void Supervisor::locate(uint32_t ost, const std::string& node, const std::string& rack) {
@@ -70,7 +78,17 @@ void Supervisor::step(Instant now, bool settling) {
     nextPlanning_ = now + kPlanningPause;
     planMoves(now);
   }
-  if (mayLackChains_) createChains();
+  // Whether a parity group takes new objects also depends on space and on member moves.
+  const bool checksGroups = now >= nextGroupCheck_;
+  if (checksGroups) nextGroupCheck_ = now + kGroupCheckPause;
+  if (mayLackChains_) {
+    createChains();
+  } else if (checksGroups) {
+    size_t budget = 0;
+    for (const Kind& kind : kinds_)
+      if (isParityGroup(firstOfKind(kind.second)) && !createGroupsOf(kind, budget))
+        mayLackChains_ = true;
+  }
 }
 
 // ---- events ----
@@ -87,7 +105,7 @@ void Supervisor::registered(const Presence& presence, Instant now) {
   for (const uint32_t id : std::set(table_.chainsOf(presence.ost))) {
     ChainRow& row = *table_.find({id});
     if (restarted) notes_[id].resignations.erase(presence.ost);
-    if (chains::registered(row, presence)) commit(row);
+    if (registerMember(row, presence)) commit(row);
     settle(row, now);
   }
 }
@@ -102,8 +120,11 @@ void Supervisor::resignedAll(uint32_t ost, Instant now) {
 bool Supervisor::wipe(uint32_t ost, Instant now) {
   if (table_.chainsOf(ost).empty()) return true;
   if (!stateOf(ost).hasStopped()) return false;
-  for (const uint32_t id : std::set(table_.chainsOf(ost)))
-    if (ChainRow& row = *table_.find({id}); wiped(row, ost)) commit(row);
+  for (const uint32_t id : std::set(table_.chainsOf(ost))) {
+    ChainRow& row = *table_.find({id});
+    if (row.isGroup() && isSuspended(row)) notes_[id].wipedOsts.insert(ost);
+    if (row.isGroup() ? group::wiped(row, ost) : wiped(row, ost)) commit(row);
+  }
   settleChainsOf(ost, now);
   return true;
 }
@@ -112,7 +133,11 @@ void Supervisor::report(uint32_t sender, const ChainReport& report, Instant now)
   ChainRow* row = table_.find(report.chain);
   if (row == nullptr || row->epoch != report.epoch) return;
   if (const auto* member = row->find(sender); member == nullptr || !member->getsChanges()) return;
-  if (report.kind == ChainReport::Kind::kInterrupted) {
+  if (row->isGroup()) {
+    if (!group::reported(*row, sender, report)) return;
+    if (report.kind == ChainReport::Kind::kResigned) noteResignation(*row, sender, now);
+    commit(*row);
+  } else if (report.kind == ChainReport::Kind::kInterrupted) {
     notes_[row->id.value].interruptedEpoch = row->epoch;
   } else if (report.kind == ChainReport::Kind::kUnreachable) {
     if (complain(*row, sender, report.suspect, now)) commit(*row);
@@ -126,6 +151,7 @@ void Supervisor::report(uint32_t sender, const ChainReport& report, Instant now)
 ForceResult Supervisor::force(ChainId id, uint32_t ost, Instant now) {
   ChainRow* row = table_.find(id);
   if (row == nullptr) return ForceResult::kNoChain;
+  if (row->isGroup()) return ForceResult::kIsGroup;
   if (row->find(ost) == nullptr) return ForceResult::kNoMember;
   if (row->head() != nullptr) return ForceResult::kHasHead;
   if (!stateOf(ost).isUp()) return ForceResult::kDown;
@@ -137,10 +163,13 @@ ForceResult Supervisor::force(ChainId id, uint32_t ost, Instant now) {
 
 void Supervisor::adopt(ChainRow adopted, Instant now) {
   ChainRow& row = table_.add(std::move(adopted));
-  kinds_.emplace(row.pool, row.copies());
+  kinds_.emplace(row.pool, kindOf(row.id));
+  // An older copy of a disk can remember the latest row, because a group's epoch seldom changes.
+  for (const uint32_t ost : std::exchange(notes_[row.id.value].wipedOsts, {}))
+    group::wiped(row, ost);
   for (const auto& member : row.members)
     if (const OstState& state = stateOf(member.ost); state.isUp())
-      chains::registered(row, state.presence);
+      registerMember(row, state.presence);
   commit(row);
   settle(row, now);
 }
@@ -182,6 +211,10 @@ void Supervisor::settleChainsOf(uint32_t ost, Instant now) {
 
 // Makes every transition that is due.
 void Supervisor::settle(ChainRow& row, Instant now) {
+  if (row.isGroup()) {
+    settleGroup(row, now);
+    return;
+  }
   ChainNotes& notes = notes_[row.id.value];
   bool changed = dropStopped(row, notes);
   changed |= findHead(row, notes, now);

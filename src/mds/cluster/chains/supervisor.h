@@ -1,7 +1,7 @@
 // MDT0's decisions about chains: when a member is dropped, admitted or replaced, and which chains
 // are created. Pure: events and the time come in, changed rows go out. The caller stores them
 // before anyone sees them. Only the rows survive a change of the leader. See
-// docs/design/replication.md.
+// docs/design/replication.md, and docs/design/parity.md for parity groups.
 #pragma once
 
 #include <chrono>
@@ -17,6 +17,7 @@
 #include "mds/cluster/chains/member_choice.h"
 #include "mds/cluster/chains/table.h"
 #include "mds/cluster/chains/transitions.h"
+#include "striping/code_rule.h"
 #include "trainfs/protocol/cluster_config.h"
 
 namespace trainfs::mds::chains {
@@ -31,6 +32,10 @@ inline constexpr Duration kResignationMemory = std::chrono::minutes(10);
 inline constexpr size_t kResignationsForMove = 5;
 inline constexpr Duration kInterruptionPause = std::chrono::milliseconds(250);
 inline constexpr uint32_t kMovesPerTargetMax = 4;
+inline constexpr uint32_t kMembershipsMax = 32768;  // below chainsPerOstMax in oss.capnp
+// The parity groups of one pool and code that spread its data. As many again may be created because
+// none of these takes new objects.
+inline constexpr size_t kSpreadGroupsMax = 8192;
 
 // What the table of OSTs says about one.
 struct OstFacts {
@@ -41,7 +46,7 @@ struct OstFacts {
   bool diskFailed = false;
 };
 
-enum class ForceResult { kDone, kNoChain, kNoMember, kHasHead, kDown };
+enum class ForceResult { kDone, kNoChain, kNoMember, kHasHead, kDown, kIsGroup };
 enum class MoveResult { kStarted, kNoChain, kNoMember, kBusy, kBadTarget, kTooClose };
 
 class Supervisor {
@@ -52,7 +57,8 @@ class Supervisor {
   // ---- inputs that take effect in the next step() ----
 
   void setConfig(ClusterConfig config);
-  void want(const std::string& pool, uint32_t copies);
+  // `kind`: see kindOf().
+  void want(const std::string& pool, uint32_t kind);
   void locate(uint32_t ost, const std::string& node, const std::string& rack);
   void observe(uint32_t ost, const OstFacts& facts, Instant now);
 
@@ -115,16 +121,19 @@ class Supervisor {
     std::optional<Instant> headlessSince;
     uint32_t interruptedEpoch = 0;
     Instant nextInterruption{};
-    Instant searchedAt{};  // for the target of a move
+    Instant searchedAt{};          // for the target of a move
+    std::set<uint32_t> wipedOsts;  // while a parity group is suspended
   };
   struct DueMove {
-    uint32_t serving = 0;
+    int margin = 0;
     Instant searchedAt{};
     uint32_t chain = 0, ost = 0;
     friend auto operator<=>(const DueMove&, const DueMove&) = default;
   };
-  using Kind = std::pair<std::string, uint32_t>;                        // pool and copies
+  using Kind = std::pair<std::string, uint32_t>;                        // pool and kindOf()
   using SitesByPool = std::map<std::string, std::vector<const Site*>>;  // a cache
+
+  struct GroupCensus;
 
   // supervisor.cc: the states of members
   OstState& stateOf(uint32_t ost);
@@ -143,6 +152,7 @@ class Supervisor {
 
   // supervisor_plans.cc: which OSTs are members
   PlacementRules rules() const;
+  PlacementRules rulesFor(ChainId id) const;
   bool inMaintenance(uint32_t ost) const;
   const Pool* findPool(const std::string& name) const;
   std::vector<const Site*> sitesOf(const Pool* pool) const;
@@ -154,12 +164,33 @@ class Supervisor {
   bool createChain(const Kind& kind, const Site& head, Sites candidates);
   void planMoves(Instant now);
   std::vector<DueMove> findDueMoves(Instant now);
+  bool canMove(const ChainRow& row, const ChainMember& member);
   void addDrainMoves(std::vector<DueMove>& due);
   bool isDue(const ChainRow& row, const ChainMember& member, Instant now);
   bool rebuild(ChainRow& row, uint32_t from, Sites targets, Instant now);
   void improvePlacement(SitesByPool& cache, Instant now);
+  std::vector<uint32_t> membersToImprove(const ChainRow& row);
   void improve(ChainRow& row, Sites targets, Instant now);
   void startMove(ChainRow& row, uint32_t from, uint32_t to, Instant now);
+
+  // supervisor_groups.cc: the members of parity groups
+  void settleGroup(ChainRow& row, Instant now);
+  bool needsFailedDisk(const ChainRow& row, const ChainMember& member);
+  bool admitToGroup(ChainRow& row, const ChainNotes& notes, Instant now);
+  void finishGroupMoves(ChainRow& row);
+  bool isFullTarget(const ChainMember& member);
+  bool rebuildFragment(ChainRow& row, uint32_t from, Sites targets, Instant now);
+  bool mayJoinGroup(const ChainRow& row, uint32_t fragment, const Site& site);
+
+  // supervisor_new_groups.cc
+  bool hasSeveralRacks(const Pool* pool) const;
+  GroupCensus countGroups(const Kind& kind, Sites healthy,
+                          const striping::GroupDraft<uint32_t>& empty) const;
+  bool createGroupsOf(const Kind& kind, size_t& budget);
+  std::vector<const Site*> chooseGroup(const Kind& kind, const Site& first, Sites candidates,
+                                       striping::GroupDraft<uint32_t> draft,
+                                       const SiteJudge& drawback) const;
+  void createGroup(const Kind& kind, Sites sites);
 
   ChainTable table_;
   const Duration term_;
@@ -172,7 +203,7 @@ class Supervisor {
   std::set<uint32_t> unsettled_;                  // chains that step() has to look at
   std::set<Kind> kinds_;                          // wanted, or in the table
   bool mayLackChains_ = true;
-  Instant nextPlanning_{};
+  Instant nextPlanning_{}, nextGroupCheck_{};
   uint32_t nextToImprove_ = 0;  // a chain ID
   std::string heldBack_;
 };

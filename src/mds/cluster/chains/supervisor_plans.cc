@@ -1,6 +1,7 @@
 // The part of the Supervisor that creates chains and moves their members.
 #include <algorithm>
 
+#include "mds/cluster/chains/group_transitions.h"
 #include "mds/cluster/chains/supervisor.h"
 
 namespace trainfs::mds::chains {
@@ -15,7 +16,6 @@ constexpr uint32_t kImprovementsPerTargetMax = 2;
 // It also gives the target at most this multiple of its share of the chains. Otherwise the first
 // OST of a new rack would get a copy of everything.
 constexpr double kImprovementLoadMax = 2;
-constexpr uint32_t kMembershipsMax = 32768;  // below chainsPerOstMax in oss.capnp
 
 size_t searchesPerStep(size_t osts) {
   return std::max<size_t>(kCandidatesPerStep / std::max<size_t>(osts, 1), 16);
@@ -44,6 +44,10 @@ PlacementRules Supervisor::rules() const {
           .shareNodes = config_.valueOf(kCopiesShareNodes, 0) != 0};
 }
 
+PlacementRules Supervisor::rulesFor(ChainId id) const {
+  return isParityGroup(id) ? PlacementRules{.perRackMax = codeOf(id).parity} : rules();
+}
+
 bool Supervisor::inMaintenance(uint32_t ost) const {
   return std::ranges::binary_search(config_.maintenance, ost);
 }
@@ -69,7 +73,8 @@ void Supervisor::createChains() {
   size_t budget = searchesPerStep(osts_.size());
   mayLackChains_ = false;
   for (const auto& kind : kinds_) {
-    if (createChainsOf(kind, budget)) continue;
+    const bool isGroup = isParityGroup(firstOfKind(kind.second));
+    if (isGroup ? createGroupsOf(kind, budget) : createChainsOf(kind, budget)) continue;
     mayLackChains_ = true;
     return;
   }
@@ -86,7 +91,7 @@ bool Supervisor::createChainsOf(const Kind& kind, size_t& budget) {
     return pool == nullptr || member.leaving || std::ranges::binary_search(pool->osts, member.ost);
   };
   for (const auto& [id, row] : table_.rows())
-    if (row.copies() == copies && row.pool == poolName &&
+    if (kindOf(row.id) == copies && row.pool == poolName &&
         std::ranges::all_of(row.members, fitsPool))
       ++headed[firstStaying(row)];
   const auto sites = sitesOf(pool);
@@ -146,7 +151,8 @@ std::vector<const Site*> Supervisor::sitesWithout(const ChainRow& row, uint32_t 
   return sites;
 }
 
-// MDT0 does not know the size of a chain. This is the mean of the chains on its head.
+// MDT0 does not know the size of a chain. This is the mean of the chains on its head, or for a
+// parity group on its first serving member.
 uint64_t Supervisor::estimatedBytes(const ChainRow& row) {
   const Site& head = stateOf(row.head()->ost).site;
   return (head.totalBytes - std::min(head.availableBytes, head.totalBytes)) / head.chains;
@@ -173,7 +179,9 @@ void Supervisor::planMoves(Instant now) {
   for (size_t i = 0; i < std::min(due.size(), searchesPerStep(osts_.size())); ++i) {
     ChainRow& row = *table_.find({due[i].chain});
     notes_[row.id.value].searchedAt = now;
-    waiting |= !rebuild(row, due[i].ost, targetsFor(row, cache), now);
+    const Sites targets = targetsFor(row, cache);
+    waiting |= row.isGroup() ? !rebuildFragment(row, due[i].ost, targets, now)
+                             : !rebuild(row, due[i].ost, targets, now);
   }
   if (!waiting) improvePlacement(cache, now);
 }
@@ -184,14 +192,13 @@ std::vector<Supervisor::DueMove> Supervisor::findDueMoves(Instant now) {
   std::vector<DueMove> due;
   for (const uint32_t id : unsettled_) {
     const ChainRow& row = table_.at({id});
-    if (row.head() == nullptr || !stateOf(row.head()->ost).isUp()) continue;
     for (const auto& member : row.members) {
-      if (member.leaving) continue;
+      if (member.leaving || !canMove(row, member)) continue;
       OstState& state = stateOf(member.ost);
       if (member.isNew && !member.serves()) ++state.site.incoming;
       if (!isDue(row, member, now)) continue;
       if (state.lost || !inMaintenance(member.ost))
-        due.push_back({row.serving(), notes_[id].searchedAt, id, member.ost});
+        due.push_back({row.margin(), notes_[id].searchedAt, id, member.ost});
       else if (heldBack_.empty())
         heldBack_ = "OST " + std::to_string(member.ost) + " is in maintenance";
     }
@@ -201,24 +208,32 @@ std::vector<Supervisor::DueMove> Supervisor::findDueMoves(Instant now) {
   return due;
 }
 
-// One member of a chain at a time. It serves until its successor does.
+// Whether a successor would get the member's data now.
+bool Supervisor::canMove(const ChainRow& row, const ChainMember& member) {
+  if (row.isGroup()) return group::hasSource(row, member.fragment);
+  return row.head() != nullptr && stateOf(row.head()->ost).isUp();
+}
+
+// One member of a chain or group at a time. It serves until its successor does.
 void Supervisor::addDrainMoves(std::vector<DueMove>& due) {
   std::set<uint32_t> moving;
   for (const DueMove& move : due) moving.insert(move.chain);
   for (const uint32_t ost : config_.draining) {
     for (const uint32_t id : table_.chainsOf(ost)) {
       const ChainRow& row = table_.at({id});
-      if (row.head() == nullptr || !stateOf(row.head()->ost).isUp() ||
-          row.members.size() != row.copies() || !moving.insert(id).second)
+      if (!canMove(row, *row.find(ost)) || row.members.size() != membersOf(row.id) ||
+          !moving.insert(id).second)
         continue;
-      due.push_back({row.serving(), notes_[id].searchedAt, id, ost});
+      due.push_back({row.margin(), notes_[id].searchedAt, id, ost});
     }
   }
 }
 
 bool Supervisor::isDue(const ChainRow& row, const ChainMember& member, Instant now) {
-  if (member.state != MemberState::kOffline) return false;
   const OstState& state = stateOf(member.ost);
+  if (row.isGroup() && isFullTarget(member)) return true;
+  // A group may need a failed disk until its successor serves.
+  if (member.state != MemberState::kOffline && !(row.isGroup() && state.diskFailed)) return false;
   if (!state.isHealthy()) {
     const std::chrono::seconds after(config_.valueOf(kRebuildAfter, kRebuildAfterDefault));
     return (state.hasStopped() || state.diskFailed) && (state.lost || now >= state.since + after);
@@ -263,19 +278,31 @@ void Supervisor::improvePlacement(SitesByPool& cache, Instant now) {
                         searches < kImprovementSearchesPerStep;
        ++rows, ++next) {
     ChainRow& row = *table_.find({next->first});
-    if (!row.allServe() || row.members.size() != row.copies()) continue;
-    if (flawsOf(sitesWithout(row, kSingleOstChains), rules()) == 0) continue;
+    if (!row.allServe() || row.members.size() != membersOf(row.id)) continue;
+    if (flawsOf(sitesWithout(row, kSingleOstChains), rulesFor(row.id)) == 0) continue;
     ++searches;
     improve(row, targetsFor(row, cache), now);
   }
   nextToImprove_ = next == table_.rows().end() ? 0 : next->first;
 }
 
-// The head never has to move: a flaw always involves another member too.
+// The head of a chain never has to move: a flaw always involves another member too. Of a group,
+// only the member with the most flaws is tried.
+std::vector<uint32_t> Supervisor::membersToImprove(const ChainRow& row) {
+  std::vector<uint32_t> osts;
+  for (size_t position = row.members.size(); position-- > (row.isGroup() ? 0U : 1U);)
+    if (!inMaintenance(row.members[position].ost)) osts.push_back(row.members[position].ost);
+  if (!row.isGroup() || osts.empty()) return osts;
+  const auto flawsWithout = [&](uint32_t ost) {
+    return flawsOf(sitesWithout(row, ost), rulesFor(row.id));
+  };
+  return {std::ranges::min(osts, {}, flawsWithout)};
+}
+
 void Supervisor::improve(ChainRow& row, Sites targets, Instant now) {
   const auto isUp = [&](const ChainMember& member) { return stateOf(member.ost).isUp(); };
   if (!std::ranges::all_of(row.members, isUp)) return;
-  const uint32_t flaws = flawsOf(sitesWithout(row, kSingleOstChains), rules());
+  const uint32_t flaws = flawsOf(sitesWithout(row, kSingleOstChains), rulesFor(row.id));
   const uint64_t bytes = estimatedBytes(row);
   const double loadMax = kImprovementLoadMax * chainsPerByte(targets);
   const auto judge = [&](const Site& site) -> std::optional<uint32_t> {
@@ -285,14 +312,13 @@ void Supervisor::improve(ChainRow& row, Sites targets, Instant now) {
       return std::nullopt;
     return 0;
   };
-  for (size_t position = row.members.size() - 1; position > 0; --position) {
-    const uint32_t from = row.members[position].ost;
+  for (const uint32_t from : membersToImprove(row)) {
     auto sites = sitesWithout(row, from);
-    if (inMaintenance(from) || sites.empty()) continue;
-    const Site* target = chooseMember(table_, sites, targets, rules(), judge);
+    if (sites.empty()) continue;
+    const Site* target = chooseMember(table_, sites, targets, rulesFor(row.id), judge);
     if (target == nullptr) continue;
     sites.push_back(target);
-    if (flawsOf(sites, rules()) >= flaws) continue;
+    if (flawsOf(sites, rulesFor(row.id)) >= flaws) continue;
     startMove(row, from, target->ost, now);
     return;
   }
@@ -303,7 +329,7 @@ MoveResult Supervisor::moveMember(ChainId id, uint32_t from, uint32_t to, Instan
   if (row == nullptr) return MoveResult::kNoChain;
   if (row->find(from) == nullptr) return MoveResult::kNoMember;
   const auto isUp = [&](const ChainMember& member) { return stateOf(member.ost).isUp(); };
-  if (!row->allServe() || row->members.size() != row->copies() ||
+  if (!row->allServe() || row->members.size() != membersOf(id) ||
       !std::ranges::all_of(row->members, isUp))
     return MoveResult::kBusy;
   SitesByPool cache;
@@ -313,8 +339,9 @@ MoveResult Supervisor::moveMember(ChainId id, uint32_t from, uint32_t to, Instan
   auto sites = sitesWithout(*row, from);
   const bool sharesNode = std::ranges::count(sites, (*target)->node, &Site::node) != 0;
   sites.push_back(*target);
-  if ((sharesNode && !rules().shareNodes) ||
-      flawsOf(sites, rules()) > flawsOf(sitesWithout(*row, kSingleOstChains), rules()))
+  const PlacementRules apart = rulesFor(id);
+  if ((sharesNode && !apart.shareNodes) ||
+      flawsOf(sites, apart) > flawsOf(sitesWithout(*row, kSingleOstChains), apart))
     return MoveResult::kTooClose;
   if ((*target)->incoming >= kMovesPerTargetMax) return MoveResult::kBusy;
   startMove(*row, from, to, now);
@@ -322,7 +349,7 @@ MoveResult Supervisor::moveMember(ChainId id, uint32_t from, uint32_t to, Instan
 }
 
 void Supervisor::startMove(ChainRow& row, uint32_t from, uint32_t to, Instant now) {
-  if (!beginMove(row, from, to)) return;
+  if (!(row.isGroup() ? group::beginMove(row, from, to) : beginMove(row, from, to))) return;
   ++stateOf(to).site.incoming;
   commit(row);
   settle(row, now);

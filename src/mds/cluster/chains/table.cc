@@ -9,14 +9,15 @@ void ChainTable::load(ChainRow row) {
   reserve(row.id);
   if (const ChainRow* replaced = find(row.id))
     for (const auto& member : replaced->members) chainsOf_[member.ost].erase(row.id.value);
+  else if (row.isGroup())
+    ++groups_;
   index(row);
   const uint32_t id = row.id.value;
   rows_[id] = std::move(row);
 }
 
 void ChainTable::reserve(ChainId id) {
-  if (copiesOf(id) > kCopiesMax) return;
-  uint32_t& next = nextNumber_.at(copiesOf(id));
+  uint32_t& next = nextNumber_.at(kindOf(id));
   next = std::max(next, (id.value % kChainsPerCopies) + 1);
 }
 

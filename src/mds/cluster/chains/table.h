@@ -15,6 +15,17 @@ namespace trainfs::mds::chains {
 
 // All rows must fit into one cluster map.
 inline constexpr size_t kChainsMax = 131072;
+// Of these, parity groups.
+inline constexpr size_t kGroupsMax = kChainsMax / 4;
+
+// The top byte of an ID: the copies of a chain, or the code of a parity group.
+inline constexpr uint32_t kChainKinds = 256;
+constexpr uint32_t kindOf(ChainId id) {
+  return id.value / kChainsPerCopies;
+}
+constexpr ChainId firstOfKind(uint32_t kind) {
+  return {kind * kChainsPerCopies};
+}
 
 class ChainTable {
  public:
@@ -22,8 +33,9 @@ class ChainTable {
   void load(ChainRow row);
   // nextId() will not return this ID or a lower one.
   void reserve(ChainId id);
-  ChainId nextId(uint32_t copies) const { return replicatedChain(copies, nextNumber_.at(copies)); }
+  ChainId nextId(uint32_t kind) const { return {firstOfKind(kind).value + nextNumber_.at(kind)}; }
   bool isFull() const { return rows_.size() >= kChainsMax; }
+  size_t groups() const { return groups_; }
   ChainRow& add(ChainRow row);
 
   // Null if there is no such chain. After changing the row, call changed().
@@ -45,7 +57,8 @@ class ChainTable {
   std::map<uint32_t, ChainRow> rows_;
   std::map<uint32_t, std::set<uint32_t>> chainsOf_;
   std::set<uint32_t> changed_;
-  std::array<uint32_t, kCopiesMax + 1> nextNumber_{};  // by copies
+  std::array<uint32_t, kChainKinds> nextNumber_{};  // by kind
+  size_t groups_ = 0;
 };
 
 }  // namespace trainfs::mds::chains

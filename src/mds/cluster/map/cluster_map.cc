@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "mds/cluster/chains/table.h"
 #include "mds/base/data_tag.h"
 #include "mds/state/settings/cluster_config.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::mds {
 
@@ -279,15 +281,19 @@ kj::Promise<void> OstTable::chainChanged(ChainId id) {
   return chain(id) != nullptr ? chainChanged_[id.value].wait() : changed();
 }
 
-void OstTable::wantChains(const std::string& pool, uint32_t copies) const {
-  if (copies < 2 || copies > kCopiesMax || wantedChains_.contains({pool, copies})) return;
+void OstTable::wantChains(const std::string& pool, uint32_t kind) const {
+  const ChainId first = chains::firstOfKind(kind);
+  const bool isValid = isParityGroup(first)
+                           ? isOffered(codeOf(first)) && map().featureLevel >= kLevelParity
+                           : kind >= 2 && kind <= kCopiesMax;
+  if (!isValid || wantedChains_.contains({pool, kind})) return;
   const auto exists = [&](const std::string& name) {
     return name.empty() || std::ranges::count(config().pools, name, &Pool::name) != 0;
   };
   if (!exists(pool)) return;
   // This limits the set to the pools that exist.
-  std::erase_if(wantedChains_, [&](const ChainKind& kind) { return !exists(kind.first); });
-  wantedChains_.emplace(pool, copies);
+  std::erase_if(wantedChains_, [&](const ChainKind& each) { return !exists(each.first); });
+  wantedChains_.emplace(pool, kind);
   wantedChainsChanged_.notify();
 }
 

@@ -118,9 +118,9 @@ class OstTable {
   // After that chain's row has changed. For an unknown chain: after any change of the map.
   kj::Promise<void> chainChanged(ChainId id);
   // Placement needs such chains; `pool` is empty for all OSTs. MDT0 creates them as far as the OSTs
-  // allow it, now or later. Cheap to repeat.
-  void wantChains(const std::string& pool, uint32_t copies) const;
-  using ChainKind = std::pair<std::string, uint32_t>;  // pool and copies
+  // allow it, now or later. Cheap to repeat. `kind`: the copies, or the top byte of a group's ID.
+  void wantChains(const std::string& pool, uint32_t kind) const;
+  using ChainKind = std::pair<std::string, uint32_t>;  // pool and kind
   const std::set<ChainKind>& wantedChains() const { return wantedChains_; }
   // After wantedChains() has grown.
   kj::Promise<void> wantedChainsChanged() { return wantedChainsChanged_.wait(); }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "mds/cluster/placement/encoded_placement.h"
 #include "mds/cluster/placement/placers.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
@@ -130,6 +131,17 @@ Placement Choices::placeFor(const Component& component, const PlacementWish& wis
   const uint32_t copies =
       component.instantiated() ? copiesOf(component.chains.front()) : copiesFor(component);
   return placeSized(*placers_, component, copies, wish);
+}
+
+Placement Choices::placeEncoded(const Component& component, ParityCode code,
+                                const PlacementWish& wish) {
+  if (osts_.settling()) return {.error = EAGAIN, .message = "the OSTs are not up yet; try again"};
+  if (auto refused = admitCode(code, component.pool); refused.error != 0) return refused;
+  return placeOnGroups(*placers_, component, code, wish);
+}
+
+Placement Choices::admitCode(ParityCode code, const std::string& pool) const {
+  return admitCodeIn(osts_, code, pool);
 }
 
 void Choices::noteFull(ChainId chain) {

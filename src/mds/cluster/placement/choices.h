@@ -55,6 +55,7 @@ class Choices {
   Placement placeFor(const Component& component, const PlacementWish& wish);
   // Likewise on writable parity groups. It may return fewer than the component has stripes.
   // EOPNOTSUPP: the feature level is too low. ERANGE: the pool's nodes do not allow the code.
+  // EAGAIN: MDT0 is creating a group. EHOSTDOWN: too few nodes are up for one.
   Placement placeEncoded(const Component& component, ParityCode code, const PlacementWish& wish);
   // The same two errors, or EINVAL for a code that is not offered. It places nothing.
   Placement admitCode(ParityCode code, const std::string& pool) const;

@@ -42,7 +42,7 @@ uint32_t countDomains(const OstTable& osts, const Pool* pool) {
   const auto isUnknown = [&](const ChainMember& member) { return !osts.find(member.ost); };
   const auto name = nameOfPool(pool);
   for (const ChainRow& row : osts.map().chains)
-    if (row.pool == name && std::ranges::any_of(row.members, isUnknown))
+    if (!row.isGroup() && row.pool == name && std::ranges::any_of(row.members, isUnknown))
       count = std::max(count, row.copies());
   return count;
 }
@@ -95,7 +95,7 @@ std::string describeBytes(uint64_t bytes) {
 // ---- space ----
 
 Placers::Placers(const OstTable& osts, std::function<Time()> wallClock, uint64_t firstTurn)
-    : osts_(osts), wallClock_(std::move(wallClock)), turn_(firstTurn) {}
+    : osts_(osts), wallClock_(std::move(wallClock)), turn_(firstTurn), groupTurn_(firstTurn) {}
 
 striping::SpaceLedger::Instant Placers::now() const {
   const Time time = wallClock_();

@@ -74,6 +74,9 @@ class Placers {
   bool isAboveReserve(uint32_t ost);
   void promise(InodeId file, uint32_t ost, uint64_t bytes);
 
+  // Spreads files over the parity groups, without changing the order of other choices.
+  uint64_t nextGroupTurn() { return ++groupTurn_; }
+
   void noteFull(ChainId chain);
   void release(InodeId file) { ledger_.release(file); }
   void releaseEnded(const std::function<bool(InodeId)>& isMoving) {
@@ -99,7 +102,7 @@ class Placers {
   const OstTable& osts_;
   const std::function<Time()> wallClock_;
   striping::SpaceLedger ledger_;
-  uint64_t turn_;
+  uint64_t turn_, groupTurn_;
   std::map<std::tuple<std::string, uint32_t, Reach>, Cached> placers_;  // by pool and copies
   std::map<std::string, uint32_t> domains_;                             // by pool
   uint64_t spaceVersion_ = 0, ledgerVersion_ = 0;                       // of the caches

@@ -120,6 +120,8 @@ class SizedPlacement {
 
   Placement checkChain(ChainId chain) const {
     if (!isReplicated(chain)) return checkOst(chain.value);
+    if (isParityGroup(chain))
+      return refusedPlacement(EINVAL, chainName(chain) + " is a parity group and takes no copies");
     const ChainRow* row = osts_.chain(chain);
     if (row == nullptr) return refusedPlacement(EINVAL, "there is no chain " + chainName(chain));
     if (!row->isWritable())
@@ -186,7 +188,8 @@ class SizedPlacement {
     } else {
       const auto name = nameOfPool(pool);
       for (const ChainRow& row : osts_.map().chains)
-        if (row.copies() == copies_ && row.pool == name && row.isWritable()) consider(row.id);
+        if (!row.isGroup() && row.copies() == copies_ && row.pool == name && row.isWritable())
+          consider(row.id);
     }
     stableSort(candidates, {}, [](const Candidate& each) {
       return std::tuple(each.suspect, each.degraded, UINT64_MAX - each.expectedBytes);

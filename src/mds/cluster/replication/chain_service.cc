@@ -63,7 +63,7 @@ void logChainChanges(const std::vector<ChainRow>& rows, const OstTable& osts) {
     if (before == nullptr)
       ++created;
     else if (before->members != publicRow(row).members && ++changed <= kLoggedRowsPerBatchMax)
-      spdlog::log(row.head() == nullptr ? spdlog::level::warn : spdlog::level::info,
+      spdlog::log(row.margin() < 0 ? spdlog::level::warn : spdlog::level::info,
                   "chain {} is in epoch {}: {}", chainName(row.id), row.epoch,
                   describeMembers(row));
   }
@@ -130,7 +130,7 @@ void ChainService::step() {
   takeConfig();
   if (osts.map().featureLevel < kLevelReplication) return;
   if (supervisor_.table().rows().empty() && osts.wantedChains().empty()) return;
-  for (const auto& [pool, copies] : osts.wantedChains()) supervisor_.want(pool, copies);
+  for (const auto& [pool, kind] : osts.wantedChains()) supervisor_.want(pool, kind);
   for (const auto& [index, ost] : osts.all())
     observe(ost, osts.isExpected(ost) || arriving_.contains(index));
   for (auto& row : adoption_.takeDue(supervisor_.table(), now()))
@@ -293,6 +293,10 @@ kj::Promise<Refusal> ChainService::force(ChainId chain, uint32_t ost) {
       co_return Refusal{EEXIST, fmt::format("chain {} has a serving member; only a chain without "
                                             "one can be forced",
                                             name)};
+    case chains::ForceResult::kIsGroup:
+      co_return Refusal{EINVAL, fmt::format("{} is a parity group, and no single member has its "
+                                            "data; start or replace the OSTs that are down",
+                                            name)};
     case chains::ForceResult::kDown:
       co_return Refusal{EHOSTDOWN, nameOf(ost) + " is down; start its OSS first"};
     case chains::ForceResult::kDone:
@@ -358,9 +362,9 @@ ChainCounts ChainService::counts() const {
   for (const auto& row : parts_.osts.map().chains) {
     const bool syncs =
         std::ranges::count(row.members, MemberState::kSyncing, &ChainMember::state) != 0;
-    if (row.head() == nullptr)
+    if (row.margin() < 0)
       ++counts.unavailable;
-    else if (!row.isWritable())
+    else if (!row.isGroup() && !row.isWritable())
       ++counts.readOnly;
     else if (row.isRedundant())
       ++counts.redundant;
@@ -369,7 +373,7 @@ ChainCounts ChainService::counts() const {
     // The old member of a move may be gone already, if it held nothing.
     for (const auto& member : row.members)
       if (member.isNew && !member.serves() && !member.leaving &&
-          (member.getsChanges() || row.members.size() > row.copies()))
+          (member.getsChanges() || row.members.size() > membersOf(row.id)))
         ++counts.moves;
   }
   for (const auto& resync : progress_.resyncs()) {

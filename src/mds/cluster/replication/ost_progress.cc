@@ -31,21 +31,47 @@ bool isScrubbedObjectRemoved(Store& store, const std::string& id, bool isTrashOn
   return isRemoved;
 }
 
+// The head of a chain, or each syncing member of a parity group.
+bool reportsResync(const ChainRow& row, uint32_t ost) {
+  const ChainMember* member = row.find(ost);
+  if (member == nullptr) return false;
+  return row.isGroup() ? member->state == MemberState::kSyncing : member == row.head();
+}
+
 }  // namespace
+
+OstProgress::Resync OstProgress::sumOf(const std::map<uint32_t, Resync>& members) {
+  Resync sum;
+  for (const auto& [ost, each] : members) {
+    sum.chain = each.chain;
+    sum.epoch = each.epoch;
+    sum.objectsDone += each.objectsDone;
+    sum.objectsTotal += each.objectsTotal;
+    sum.bytesSent += each.bytesSent;
+    sum.seconds = std::max(sum.seconds, each.seconds);
+    sum.objectsStuck += each.objectsStuck;
+  }
+  return sum;
+}
 
 void OstProgress::take(uint32_t ost, rpc::OstStats::Reader stats) {
   for (const auto in : stats.getResyncs()) {
     const ChainRow* row = osts_.chain({in.getChain()});
-    if (row == nullptr || row->epoch != in.getEpoch() || row->head() == nullptr ||
-        row->head()->ost != ost)
-      continue;
-    resyncs_[in.getChain()] = {.chain = in.getChain(),
-                               .epoch = in.getEpoch(),
-                               .objectsDone = in.getObjectsDone(),
-                               .objectsTotal = in.getObjectsTotal(),
-                               .bytesSent = in.getBytesSent(),
-                               .seconds = in.getSeconds(),
-                               .objectsStuck = in.getObjectsStuck()};
+    if (row == nullptr || row->epoch != in.getEpoch() || !reportsResync(*row, ost)) continue;
+    Resync resync{.chain = in.getChain(),
+                  .epoch = in.getEpoch(),
+                  .objectsDone = in.getObjectsDone(),
+                  .objectsTotal = in.getObjectsTotal(),
+                  .bytesSent = in.getBytesSent(),
+                  .seconds = in.getSeconds(),
+                  .objectsStuck = in.getObjectsStuck()};
+    if (row->isGroup()) {
+      auto& members = rebuilds_[resync.chain];
+      std::erase_if(members, [&](const auto& entry) { return entry.second.epoch != row->epoch; });
+      members[ost] = resync;
+      resync = sumOf(members);
+    }
+    resyncs_[resync.chain] = resync;
   }
   if (!stats.hasScrub()) return;
   const auto in = stats.getScrub();

@@ -40,10 +40,14 @@ class OstProgress {
     std::vector<std::string> corruptObjects;
   };
 
+  static Resync sumOf(const std::map<uint32_t, Resync>& members);
+
   const OstTable& osts_;
   Store& store_;
   std::map<uint32_t, Resync> resyncs_;  // by chain
-  std::map<uint32_t, Scrub> scrubs_;    // by OST
+  // By parity group and OST, in the epoch of the group's entry in resyncs_, which is their sum.
+  std::map<uint32_t, std::map<uint32_t, Resync>> rebuilds_;
+  std::map<uint32_t, Scrub> scrubs_;  // by OST
 };
 
 }  // namespace trainfs::mds

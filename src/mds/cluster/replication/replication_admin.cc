@@ -1,6 +1,7 @@
 #include "mds/cluster/replication/replication_admin.h"
 
 #include <algorithm>
+#include <bitset>
 #include <cerrno>
 #include <set>
 #include <utility>
@@ -30,6 +31,31 @@ Refusal checkPoolHasNodes(const OstTable& osts, const Pool& pool, uint8_t copies
   return {ERANGE, fmt::format("{0} copies need OSTs on {0} nodes, but pool '{1}' has OSTs on {2}; "
                               "add OSTs to the pool, or set the parameter {3} to 1",
                               copies, pool.name, nodes.size(), kCopiesShareNodes.name)};
+}
+
+// `maintenance` includes `ost`.
+Refusal checkGroupsStayReadable(const OstTable& osts, const std::vector<uint32_t>& maintenance,
+                                uint32_t ost) {
+  for (const ChainRow& row : osts.map().chains) {
+    if (!row.isGroup() || row.find(ost) == nullptr) continue;
+    std::bitset<kFragmentsMax> left;
+    std::string absent;
+    for (const ChainMember& member : row.members) {
+      const Ost* known = osts.find(member.ost);
+      if (member.serves() && known != nullptr && known->active &&
+          !std::ranges::binary_search(maintenance, member.ost))
+        left.set(member.fragment);
+      else if (member.ost != ost)
+        absent += (absent.empty() ? "" : ", ") + std::to_string(member.ost);
+    }
+    if (left.count() >= codeOf(row.id).data) continue;
+    return {EBUSY, fmt::format("without {}, parity group {} would have {} fragments, and reads "
+                               "need {}; first bring back the OSTs that are down, being rebuilt "
+                               "or in maintenance: {}",
+                               ostName(osts.map().fsname, ost), chainName(row.id), left.count(),
+                               uint32_t{codeOf(row.id).data}, absent)};
+  }
+  return {};
 }
 
 kj::Promise<Refusal> startScrubOn(rpc::OssControl::Client control, kj::Timer& timer,
@@ -76,11 +102,13 @@ kj::Promise<Refusal> changeMaintenance(const OstTable& osts, ConfigService& conf
   if (auto refusal = checkFeatureLevel(osts, kLevelReplication, "maintenance mode");
       refusal.error != 0)
     return refusal;
-  return config.change([ost, on](ClusterConfig& changed) {
+  return config.change([&osts, ost, on](ClusterConfig& changed) -> Refusal {
     auto& list = changed.maintenance;
-    std::erase(list, ost);
-    if (on) list.insert(std::ranges::lower_bound(list, ost), ost);
-    return Refusal{};
+    const bool wasOn = std::erase(list, ost) != 0;
+    if (!on) return {};
+    list.insert(std::ranges::lower_bound(list, ost), ost);
+    if (wasOn && !osts.find(ost)->active) return {};
+    return checkGroupsStayReadable(osts, list, ost);
   });
 }
 

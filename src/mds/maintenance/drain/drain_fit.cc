@@ -10,6 +10,7 @@
 #include "mds/cluster/placement/placers.h"
 #include "mds/cluster/replication/chain_service.h"
 #include "protocol/space_reserve.h"
+#include "striping/code_rule.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/feature_level.h"
 
@@ -49,6 +50,10 @@ class DrainFit {
     uint64_t bytes = 0;
     std::map<std::string, uint64_t> byDomain;
   };
+  // Whether the same OSTs allow a parity group by the rule for nodes, and by that for racks.
+  struct GroupFit {
+    bool nodes = false, racks = false;
+  };
   // A pool, and the domains of the copies that stay.
   using CopyGroup = std::pair<const Pool*, std::set<std::string>>;
 
@@ -78,6 +83,10 @@ class DrainFit {
       };
       const size_t moving = std::ranges::count_if(row.members, moves);
       if (moving == 0) continue;
+      if (row.isGroup()) {
+        if (auto refusal = addGroup(row, moving); refusal.error != 0) return refusal;
+        continue;
+      }
       CopyGroup group{usablePool(config_, row.pool), {}};
       for (const ChainMember& member : row.members)
         if (!member.leaving && !moves(member)) group.second.insert(domainOf(member.ost));
@@ -92,6 +101,49 @@ class DrainFit {
       totalBytes_ += bytes;
     }
     return {};
+  }
+
+  // The fragments of a group never share a node, whatever `copies-share-nodes` says. MDT0 breaks
+  // the rack rule if it must, so a drain that would force it to do so with data is refused here.
+  Refusal addGroup(const ChainRow& row, size_t moving) {
+    const Pool* pool = usablePool(config_, row.pool);
+    const ParityCode code = codeOf(row.id);
+    const GroupFit fit = fitOf(pool, code);
+    uint64_t bytes = 0;
+    if (census_ && census_->chainBytes.contains(row.id.value))
+      bytes = moving * census_->chainBytes.at(row.id.value);
+    if (!fit.nodes)
+      return {ENOSPC, fmt::format("parity group {} needs OSTs on {} nodes, and {} would have too "
+                                  "few; add or start an OST on another node first",
+                                  chainName(row.id), code.fragments(), describePool(pool))};
+    if (!fit.racks && bytes != 0)
+      return {ENOSPC, fmt::format("parity group {} may have {} fragments in a rack, and {} would "
+                                  "have too few nodes for that; add or start an OST first",
+                                  chainName(row.id), uint32_t{code.parity}, describePool(pool))};
+    CopyGroup group{pool, {}};
+    for (const ChainMember& member : row.members)
+      if (!member.leaving && !leaving_.contains(member.ost))
+        group.second.insert(domainOf(member.ost));
+    copies_[group] += bytes;
+    totalBytes_ += bytes;
+    return {};
+  }
+
+  GroupFit fitOf(const Pool* pool, ParityCode code) {
+    const auto [entry, isNew] = fits_.try_emplace({pool, code});
+    if (!isNew) return entry->second;
+    striping::GroupDraft<std::string> byNodes(code, false);
+    striping::GroupDraft<std::string> byRacks(code, true);
+    std::set<std::string> racks;
+    for (const auto& [index, ost] : table_.all()) {
+      if (!ost.isWritable() || leaving_.contains(index) || !isInPool(pool, index)) continue;
+      byNodes.add(nodeOf(ost.record), ost.record.rack);
+      byRacks.add(nodeOf(ost.record), ost.record.rack);
+      racks.insert(ost.record.rack);
+    }
+    entry->second = {.nodes = byNodes.isComplete(),
+                     .racks = racks.size() == 1 || byRacks.isComplete()};
+    return entry->second;
   }
 
   Refusal lacksNodes(const ChainRow& row, const Pool* pool, size_t missing) const {
@@ -160,6 +212,7 @@ class DrainFit {
   const std::optional<DrainCensus>& census_;
   const bool shareNodes_;
   std::map<const Pool*, Room> rooms_;
+  std::map<std::pair<const Pool*, ParityCode>, GroupFit> fits_;
   // The bytes that must move.
   std::map<const Pool*, uint64_t> singles_;
   std::map<CopyGroup, uint64_t> copies_;

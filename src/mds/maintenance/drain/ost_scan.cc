@@ -15,6 +15,7 @@
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::mds {
 namespace {
@@ -146,8 +147,11 @@ class OstScan {
     const auto used = std::min(file.usedBytes, file.sizeBytes);
     for (const auto& [object, chain, exists] : striping::objectsOf(file.inode, layout, false)) {
       if (isReplicated(chain) ? !hasMemberHere(chain) : !osts_.contains(chain.value)) continue;
-      const unsigned __int128 size =
+      const uint64_t length =
           striping::objectSize(layout, object.component, object.stripe, file.sizeBytes);
+      const ParityCode code = codeOf(chain);
+      const unsigned __int128 size =
+          code ? FragmentShape::ofObject(code, length).lengthBytes(code.data) : length;
       const uint64_t bytes = roundUpToAllocation(size * used / file.sizeBytes);
       if (isReplicated(chain)) {
         found.chainBytes[chain.value] += bytes;
