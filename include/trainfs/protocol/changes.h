@@ -40,6 +40,11 @@ enum class Opening : uint8_t { kNot, kReading, kWriting };
 inline constexpr uint16_t kAnyMdt = 0xffff;  // for a new directory: the MDS chooses
 
 // A client's create is exclusive, see "The path of a create" in docs/design/metadata.md.
+// The level of an operation that has this layout, and otherwise needs `least`.
+inline FeatureLevel featureLevelWith(const Layout& layout, FeatureLevel least = 0) {
+  return layout.isEncoded() || layout.parity ? kLevelParity : least;
+}
+
 struct CreateOp {  // regular file, directory, symlink, FIFO, socket, device: by the type in `mode`
   InodeId parent;
   std::string name;
@@ -60,7 +65,7 @@ struct CreateOp {  // regular file, directory, symlink, FIFO, socket, device: by
 
   static constexpr uint8_t kNumber = 0;
   static constexpr std::string_view kName = "create";
-  FeatureLevel featureLevel() const { return 0; }
+  FeatureLevel featureLevel() const { return featureLevelWith(layout); }
   Growth growth() const { return Growth::kGrows; }
   Footprint footprint() const {
     const auto after = unnamed ? TouchedEntry::New::kNothing : TouchedEntry::New::kResult;

@@ -15,7 +15,7 @@ struct DirectoryTotals {
   uint64_t apparentBytes = 0;    // the sizes of `files`
   uint64_t allocatedBytes = 0;   // st_blocks of `files` and `directories`
   uint64_t regularBytes = 0;     // the sizes of the regular files
-  uint64_t replicatedBytes = 0;  // each of these times the copies of its first part on OSTs
+  uint64_t replicatedBytes = 0;  // each with the copies or the parity of its first part on OSTs
   uint64_t furtherNames = 0;     // hard links other than primary names
   // Files with a write mark, and held directories. Their clients may know more than the MDS.
   uint64_t inUse = 0;

@@ -686,6 +686,7 @@ struct MoveRequest {
   # From feature level 18 on; both 0: none. The MDS chooses an encoded target, in the pool of the layout's last component.
   dataFragments @10 :UInt8;
   parityFragments @11 :UInt8;
+  withoutClones @12 :Bool;   # commitMove will lack `withClones`, so an encoding of shared objects fails before the copy
 }
 
 struct Move {

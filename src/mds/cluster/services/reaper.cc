@@ -11,9 +11,23 @@
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::mds {
+namespace {
+
+std::vector<ChainHead> destroyingMembers(const OstTable& osts, ChainId group) {
+  auto members = membersToCall(osts, group);
+  std::erase_if(members, [&](const ChainHead& each) { return !osts.find(each.ost)->isWritable(); });
+  return members;
+}
+
+}  // namespace
+
+bool canDestroySome(const OstTable& osts, ChainId chain) {
+  return isParityGroup(chain) ? !destroyingMembers(osts, chain).empty() : takesChanges(osts, chain);
+}
 
 void Reaper::kick() {
   kicked_ = true;
@@ -92,7 +106,8 @@ Reaper::Round Reaper::plan(std::optional<Garbage>& last, Lap& lap) {
     });
     if (!reachable) {
       lap.left = true;
-      if (lap.isHurried) planReachable(file, lap, round);
+      if (lap.isHurried || destroyedPieces_.size() < kDestroyedPiecesMax)
+        planReachable(file, lap, round);
       continue;
     }
     if (!isUnused(file)) continue;
@@ -109,7 +124,7 @@ void Reaper::planReachable(const Garbage& file, const Lap& lap, Round& round) {
   };
   auto objects = striping::objectsOf(file.inode, file.layout, false);
   std::erase_if(objects, [&](auto& placed) {
-    return !takesChanges(osts_, placed.chain) || lap.failed.contains(placed.chain.value) ||
+    return !canDestroySome(osts_, placed.chain) || lap.failed.contains(placed.chain.value) ||
            destroyedPieces_.contains(pieceOn(placed.chain));
   });
   if (objects.empty() || !isUnused(file)) return;
@@ -139,7 +154,8 @@ bool Reaper::isUnused(const Garbage& file) {
 kj::Promise<void> Reaper::reap(Round round, Lap& lap) {
   auto calls = kj::heapArrayBuilder<kj::Promise<void>>(round.byChain.size());
   for (auto& [chain, objects] : round.byChain)
-    calls.add(destroyOn({chain}, std::move(objects), lap));
+    calls.add(isParityGroup({chain}) ? destroyOnGroup({chain}, std::move(objects), lap)
+                                     : destroyOn({chain}, std::move(objects), lap));
   co_await kj::joinPromises(calls.finish());
 
   auto hasFailed = [&](ChainId chain) { return lap.failed.contains(chain.value); };
@@ -172,6 +188,33 @@ kj::Promise<void> Reaper::destroyOn(ChainId chain, std::vector<ObjectId> objects
                 "cannot destroy objects on {} yet: {}", describeChain(chain), words(e));
   }
   lap.failed.insert(chain.value);
+}
+
+// A member may rebuild its fragment from others that the first round has not reached yet. After
+// that round no rebuild finds a source, and the second, in the same epoch, removes what is left.
+kj::Promise<void> Reaper::destroyOnGroup(ChainId group, std::vector<ObjectId> objects, Lap& lap) {
+  std::vector<std::pair<ChainHead, uint32_t>> members;  // with their fragments
+  for (const ChainHead& member : destroyingMembers(osts_, group))
+    members.emplace_back(member, osts_.chain(group)->find(member.ost)->fragment);
+  for (int round = 0; round < 2 && !lap.failed.contains(group.value); ++round) {
+    auto calls = kj::heapArrayBuilder<kj::Promise<void>>(members.size());
+    for (const auto& [member, fragment] : members)
+      calls.add(destroyOnMember(member, fragment, objects, lap));
+    co_await kj::joinPromises(calls.finish());
+  }
+}
+
+kj::Promise<void> Reaper::destroyOnMember(ChainHead member, uint32_t fragment,
+                                          std::vector<ObjectId> objects, Lap& lap) {
+  for (ObjectId& object : objects) object = fragmentId(object, fragment);
+  try {
+    KJ_REQUIRE(isCurrentHead(osts_, member), "the group or the member's registration has changed");
+    co_await whileHead(osts_, member, destroy(controlOf(osts_, member), timer_, objects, member));
+  } catch (const kj::Exception& e) {
+    spdlog::debug("cannot destroy the fragments of {} on OST {} yet: {}",
+                  describeChain(member.chain), member.ost, words(e));
+    lap.failed.insert(member.chain.value);
+  }
 }
 
 kj::Promise<void> Reaper::destroy(rpc::OssControl::Client control, kj::Timer& timer,

@@ -29,8 +29,11 @@ inline constexpr kj::Duration kDestroyTimeout = 60 * kj::SECONDS;
 // A replicated chain can wait for other OSTs, and the next round waits for it.
 inline constexpr kj::Duration kChainDestroyTimeout = 15 * kj::SECONDS;
 inline constexpr kj::Duration kReapBackoffMax = 30 * kj::SECONDS;
-// Beyond this, each hurried lap destroys the same objects again.
+// Beyond this, only hurried laps destroy parts of files, and each destroys the same objects again.
 inline constexpr size_t kDestroyedPiecesMax = 1 << 20;
+
+// Whether the reaper can free space on the chain now. A parity group needs only one member for that.
+bool canDestroySome(const OstTable& osts, ChainId chain);
 
 class Reaper {
  public:
@@ -45,8 +48,8 @@ class Reaper {
 
   // A commit may have made garbage.
   void kick();
-  // For OSTs that are short of space. Resolves after a lap that has destroyed all it can reach,
-  // also of files that have other objects on an OST that is down. Returns the chains that failed.
+  // For OSTs that are short of space. Resolves after a lap that has destroyed all it can reach.
+  // Returns the chains that failed.
   kj::Promise<std::set<uint32_t>> hurry();
   // Durably removes the objects from that OST only, which keeps their files for a time.
   static kj::Promise<void> setAside(rpc::OssControl::Client control, kj::Timer& timer,
@@ -82,6 +85,9 @@ class Reaper {
                                    std::optional<ChainHead> head);
   kj::Promise<void> reap(Round round, Lap& lap);
   kj::Promise<void> destroyOn(ChainId chain, std::vector<ObjectId> objects, Lap& lap);
+  kj::Promise<void> destroyOnGroup(ChainId group, std::vector<ObjectId> objects, Lap& lap);
+  kj::Promise<void> destroyOnMember(ChainHead member, uint32_t fragment,
+                                    std::vector<ObjectId> objects, Lap& lap);
 
   Store& store_;
   OwnCommands& commands_;

@@ -29,6 +29,7 @@ void mergeTruth(Node& node, const FileTruth& truth) {
 }
 
 kj::Promise<FileTruth> Glimpse::ask(InodeId inode, Layout layout, kj::TimePoint deadline) {
+  if (layout.isEncoded()) co_return FileTruth{};
   std::map<uint32_t, std::vector<ObjectId>> byChain;
   for (auto& placed : striping::objectsOf(inode, layout, false))
     byChain[placed.chain.value].push_back(placed.object);
@@ -129,7 +130,8 @@ void Glimpse::requireUp(ChainId chain) const {
 kj::Promise<void> Glimpse::failWhenDown(Layout layout) {
   for (;;) {
     for (auto& component : layout.components)
-      for (auto chain : component.chains) requireUp(chain);
+      for (auto chain : component.chains)
+        if (!isParityGroup(chain)) requireUp(chain);
     co_await timer_.afterDelay(options_.retryDelay);
   }
 }
@@ -157,7 +159,8 @@ kj::Promise<std::vector<Glimpse::Found>> Glimpse::stat(rpc::OssControl::Client c
                        stat.getExists(),
                        stat.getSizeBytes(),
                        stat.getUsedBytes(),
-                       {stat.getMtimeSeconds(), stat.getMtimeNanoseconds()}});
+                       {stat.getMtimeSeconds(), stat.getMtimeNanoseconds()},
+                       stat.getUnsealed()});
     }
   }
   co_return found;

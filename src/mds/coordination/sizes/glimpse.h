@@ -40,6 +40,7 @@ class Glimpse {
       : osts_(osts), timer_(timer), options_(options) {}
 
   // Throws OVERLOADED if a chain is down, or does not reply by the deadline. The caller may retry.
+  // It asks nothing for an encoded layout, whose size and times only the record has.
   kj::Promise<FileTruth> ask(InodeId inode, Layout layout, kj::TimePoint deadline);
   // The same of the clients that write it, who know it best and answer from memory. Nothing: not
   // all of them do. What the record says is to be read after that: it has what they do not mention.
@@ -56,6 +57,7 @@ class Glimpse {
     bool exists = false;
     uint64_t sizeBytes = 0, usedBytes = 0;
     Time mtime;
+    bool unsealed = false;  // only of a fragment
   };
   // Of one OST's objects, in the same order. Without `head`: its own replicas.
   static kj::Promise<std::vector<Found>> stat(rpc::OssControl::Client control,

@@ -79,10 +79,10 @@ std::vector<EvictionCandidate> readCandidates(const View& view, const std::vecto
   return candidates;
 }
 
-uint64_t copiesOnPool(const OstTable& osts, const Pool* pool, ChainId chain) {
+uint64_t membersOnPool(const OstTable& osts, const Pool* pool, ChainId chain) {
   if (!isReplicated(chain)) return isInPool(pool, chain.value) ? 1 : 0;
   const ChainRow* row = osts.chain(chain);
-  if (pool == nullptr || row == nullptr) return copiesOf(chain);
+  if (pool == nullptr || row == nullptr) return membersOf(chain);
   return std::ranges::count_if(row->members,
                                [pool](const auto& member) { return isInPool(pool, member.ost); });
 }
@@ -141,9 +141,10 @@ kj::Promise<void> EvictionFacts::describe(std::string pool,
     }
     uint64_t storedBytes = 0;
     for (const auto& placed : striping::objectsOf(inodes[i], layout, true)) {
-      storedBytes += copiesOnPool(parts_.osts, wanted, placed.chain) *
-                     striping::objectSize(layout, placed.object.component, placed.object.stripe,
-                                          file.getSizeBytes());
+      storedBytes += membersOnPool(parts_.osts, wanted, placed.chain) *
+                     bytesPerMember(placed.chain, striping::objectSize(
+                                                      layout, placed.object.component,
+                                                      placed.object.stripe, file.getSizeBytes()));
     }
     file.setStoredBytes(storedBytes / std::max<size_t>(candidates[i].holders, 1));
     file.setElsewhere(storedBytes == 0);

@@ -15,9 +15,11 @@
 #include "mds/state/namespace/reserved_numbers.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
+#include "striping/encoding.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::mds {
@@ -27,14 +29,20 @@ constexpr size_t kCheckedPerPage = 4096;  // objects
 // For a new row to reach this MDT, and for a former member to delete its replicas.
 constexpr kj::Duration kChainGrace = 1 * kj::SECONDS;
 
-// The chain on which a file has the object; nothing if no file has it.
+// The chain on which a file has the object; nothing if no file has it. A parity group has only
+// fragments, and another chain has none.
 std::optional<ChainId> chainOfObject(const View& view, const ObjectId& object) {
   const auto record = fileOfObject(view, object);
   if (!record) return std::nullopt;
   const auto layout = decodeLayoutOf(*record);
   if (object.component >= layout.components.size()) return std::nullopt;
   const auto& chains = layout.components[object.component].chains;
-  return object.stripe < chains.size() ? std::optional(chains[object.stripe]) : std::nullopt;
+  const uint32_t stripe = wholeObject(object).stripe;
+  if (stripe >= chains.size()) return std::nullopt;
+  const ChainId chain = chains[stripe];
+  const auto fragment = fragmentOf(object);
+  const bool fits = fragment ? *fragment < codeOf(chain).fragments() : !isParityGroup(chain);
+  return fits ? std::optional(chain) : std::nullopt;
 }
 
 // Whether a file has it, there.
@@ -42,14 +50,19 @@ bool belongs(const View& view, const OstTable& osts, const ObjectId& object, uin
   const auto chain = chainOfObject(view, object);
   if (!chain || !isReplicated(*chain)) return chain == ChainId{ost};
   const ChainRow* row = osts.chain(*chain);
-  return row != nullptr && (row->find(ost) != nullptr || std::ranges::count(row->former, ost) != 0);
+  if (row == nullptr) return false;
+  const ChainMember* member = row->find(ost);
+  return (member != nullptr && (!row->isGroup() || fragmentOf(object) == member->fragment)) ||
+         std::ranges::count(row->former, ost) != 0;
 }
 
-// Such an OST still has replicas that its chains have destroyed without it.
+// Such an OST still has replicas that its chains have destroyed without it. A parity group keeps the
+// garbage record until every member has destroyed its fragments.
 bool isCatchingUp(const OstTable& osts, uint32_t ost) {
   return std::ranges::any_of(osts.map().chains, [&](const ChainRow& row) {
     const ChainMember* member = row.find(ost);
-    return member != nullptr && !member->serves() && !member->leaving && row.head() != nullptr;
+    return member != nullptr && !row.isGroup() && !member->serves() && !member->leaving &&
+           row.head() != nullptr;
   });
 }
 
@@ -171,7 +184,11 @@ kj::Promise<void> ObjectCheck::checkRound(Round round, Found& found) {
   co_await forEachInParallel(round.byOst, kRoundOstsMax, [&](const auto& entry) {
     return requireObjects(entry.first, entry.second, found);
   });
-  co_await requireReplicas(std::move(round.replicated), found);
+  std::vector<Replicated> copied, encoded;
+  for (const Replicated& each : round.replicated)
+    (isParityGroup(each.chain) ? encoded : copied).push_back(each);
+  co_await requireReplicas(std::move(copied), found);
+  co_await requireFragments(std::move(encoded), found);
 }
 
 void ObjectCheck::giveUp(uint32_t ost, const std::string& why, Found& found) {
@@ -203,7 +220,8 @@ void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
       auto fileBytes = record.attributes.sizeBytes;
       auto size = striping::objectSize(layout, object.component, object.stripe, fileBytes);
       if (isReplicated(chain))
-        replicated.push_back({object, chain, size != 0});
+        replicated.push_back(
+            {object, chain, size != 0, striping::encodedObjectBytes(layout, object)});
       else
         byOst[chain.value].push_back({object, exists, size != 0});
       page.addWork(1);
@@ -328,6 +346,10 @@ kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssContr
     } else if (osts_.chain(*chain) == nullptr) {
       if (task_ == Task::kFind)
         skipChain(*chain, "this MDT has not received it from MDT0000 yet", found);
+    } else if (task_ == Task::kFind && isParityGroup(*chain)) {
+      found.problems.push_back(fmt::format("{} is on {}, which does not hold fragment {} of its {}",
+                                           describe(one.object), ostName(fsname_, ost),
+                                           *fragmentOf(one.object), describeChain(*chain)));
     } else if (task_ == Task::kFind) {
       found.problems.push_back(fmt::format("{} is on {}, which is not a member of its {}",
                                            describe(one.object), ostName(fsname_, ost),

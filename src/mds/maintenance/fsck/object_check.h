@@ -54,6 +54,7 @@ class ObjectCheck {
     ObjectId object;
     ChainId chain;
     bool inFile = false;
+    uint64_t encodedBytes = 0;  // only on a parity group: see ObjectExtent
   };
   void nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
                  std::vector<Replicated>& replicated);
@@ -97,6 +98,13 @@ class ObjectCheck {
                                                  Found& found);
   kj::Promise<void> confirmFlaws(const std::vector<Replicated>& suspects, Found& found);
   void skipChain(ChainId chain, const std::string& why, Found& found);
+
+  // In fragment_check.cc. The objects are on parity groups.
+  kj::Promise<void> requireFragments(std::vector<Replicated> objects, Found& found);
+  // Returns the flaws of the fragments that the serving members should have.
+  kj::Promise<std::vector<Flaw>> examineFragments(const std::vector<Replicated>& objects,
+                                                  Found& found);
+  kj::Promise<void> reportEncoded(const Replicated& object, std::string text, Found& found);
 
   // Nothing: it is away, which is told once.
   kj::Maybe<rpc::OssControl::Client> reach(uint32_t ost, Found& found);

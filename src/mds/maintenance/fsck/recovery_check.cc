@@ -1,9 +1,11 @@
 #include "mds/maintenance/fsck/recovery_check.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "mds/cluster/map/chain_heads.h"
 #include "mds/cluster/services/reaper.h"
+#include "mds/coordination/sizes/fragment_stats.h"
 #include "mds/coordination/sizes/glimpse.h"
 #include "mds/maintenance/fsck/check_limits.h"
 #include "mds/maintenance/fsck/in_parallel.h"
@@ -82,6 +84,7 @@ kj::Promise<void> RecoveryCheck::examineFiles(Lines& lines) {
   std::map<InodeId, bool> isGone;  // of the files that differ
   const auto byChain = nextFiles();
   co_await forEachInParallel(byChain, kExaminedAtOnceMax, [&](const auto& entry) {
+    if (isParityGroup(entry.first)) return examineGroup(entry.first, entry.second, isGone, lines);
     return examineChain(entry.first, entry.second, isGone, lines);
   });
   for (const auto& [file, gone] : isGone) co_await add(lines, gone ? "gone" : "changed", file, 0);
@@ -108,6 +111,38 @@ kj::Promise<void> RecoveryCheck::examineChain(ChainId chain, const Expected& exp
       isGone[file] = true;
     else if (found[i].exists && found[i].mtime > checkpointTime_)
       isGone.try_emplace(file, false);
+  }
+}
+
+// A fragment never changes, and a rebuild gives it a new mtime. So only its absence counts.
+kj::Promise<void> RecoveryCheck::examineGroup(ChainId group, const Expected& expected,
+                                              std::map<InodeId, bool>& isGone, Lines& lines) {
+  if (skipped_.contains(group)) co_return;
+  const ChainRow* present = parts_.osts.chain(group);
+  if (present == nullptr) co_return skip(lines, group, "it is not in the chain table");
+  const ChainRow row = *present;
+  const auto members =
+      co_await statFragments(parts_.osts, parts_.timer, row, expected.objects, kOstCheckTimeout);
+  std::set<uint32_t> unknown;  // fragments that a member without a reply may have
+  for (const ChainMember& member : row.members) {
+    const auto reply = std::ranges::find(members, member.ost, &MemberFragments::ost);
+    if (!parts_.osts.isLost(member.ost) && (reply == members.end() || reply->found.empty()))
+      unknown.insert(member.fragment);
+  }
+  seen_ += expected.objects.size();
+  for (size_t i = 0; i < expected.objects.size(); ++i) {
+    std::set<uint32_t> fragments;
+    for (const MemberFragments& member : members) {
+      if (member.found.empty()) continue;
+      const auto& found = member.found[i];
+      if (found.error == 0 && found.exists && !found.unsealed) fragments.insert(member.fragment);
+    }
+    if (fragments.size() >= codeOf(group).data) continue;
+    fragments.insert(unknown.begin(), unknown.end());
+    if (fragments.size() < codeOf(group).data)
+      isGone[expected.files[i].first] = true;
+    else
+      skip(lines, group, "too many of its members are down");
   }
 }
 

@@ -20,10 +20,10 @@ InodeScanStep scanInodesOnOsts(const View& view, InodeId after, const std::set<u
     if (isFurtherHolder(view, file.inode, layout)) return;
     bool wanted = false;
     for (const auto& stripe : striping::stripeBytes(layout, file.sizeBytes, file.usedBytes)) {
-      if (!isReplicated(stripe.chain))
+      if (!isReplicated(stripe.chain) || isParityGroup(stripe.chain))
         wanted = wanted || osts.contains(stripe.chain.value);
-      else if (sumChains)
-        step.chainBytes[stripe.chain.value] += stripe.bytes;
+      if (sumChains && isReplicated(stripe.chain))
+        step.chainBytes[stripe.chain.value] += bytesPerMember(stripe.chain, stripe.bytes);
     }
     if (wanted)
       step.files.push_back({file.inode, file.sizeBytes, file.usedBytes, std::move(record.layout)});

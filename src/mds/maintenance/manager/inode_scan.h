@@ -19,11 +19,13 @@ struct InodeScanStep {
     uint64_t sizeBytes = 0, usedBytes = 0;
     std::string layoutRecord;
   };
-  std::vector<File> files;                  // with a single-copy stripe on one of the OSTs
-  std::map<uint32_t, uint64_t> chainBytes;  // by replicated chain
+  std::vector<File> files;                  // that were asked for
+  std::map<uint32_t, uint64_t> chainBytes;  // by replicated chain or group, on one member
   InodeId last;                             // kNoInode: the scan is complete
 };
 
+// Finds the files with a single-copy stripe on one of `osts`, or a stripe on a parity group whose
+// ID is among them. Of shared objects it finds one holder.
 InodeScanStep scanInodesOnOsts(const View& view, InodeId after, const std::set<uint32_t>& osts,
                                bool sumChains);
 

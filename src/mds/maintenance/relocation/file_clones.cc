@@ -71,10 +71,16 @@ kj::Promise<int> MoveService::commitShared(MoveCommit request) {
     std::erase(op.clones, inode);
   }
   // The mover's own caches stay: it may be a truncation that waits with the file locked.
-  LeaseService::Claim claim(parts_.leases, withClones ? kMdsItself : session);
+  const SessionId keeper = withClones ? kMdsItself : session;
+  co_return co_await swapShared(std::move(op), std::move(moved), session, keeper);
+}
+
+kj::Promise<int> MoveService::swapShared(SwapSharedOp op, std::vector<InodeId> moved,
+                                         SessionId mover, SessionId keeper) {
+  LeaseService::Claim claim(parts_.leases, keeper);
   while (!claim.covers(outdatedByMoving(*parts_.store.snapshot(), moved)))
     co_await parts_.leases.recall(claim);
-  const auto outcome = co_await parts_.commands.run(std::move(op), session);
+  const auto outcome = co_await parts_.commands.run(std::move(op), mover);
   co_return outcome.error;
 }
 

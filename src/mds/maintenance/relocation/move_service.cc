@@ -69,7 +69,8 @@ kj::Promise<MoveState> MoveService::begin(MoveRequest request) {
   const MoveId id = request.id;
   if (!isActive())
     co_return refused(EOPNOTSUPP, "moving data needs feature level 5; run `tfs upgrade`");
-  if (request.unshare != isUnsharingToken(id.token) || (request.unshare && request.dryRun))
+  if (request.unshare != isUnsharingToken(id.token) ||
+      (request.unshare && (request.dryRun || request.encodeAs)))
     co_return refused(EINVAL);
   if (findMove(*parts_.store.snapshot(), id.inode, id.session, id.token))
     co_return co_await advance(id, Writers::kContinue);
@@ -77,6 +78,9 @@ kj::Promise<MoveState> MoveService::begin(MoveRequest request) {
     co_return refused(ECANCELED);
   auto refusal = co_await makeWay(id);
   if (refusal.error != 0) co_return MoveState{.refusal = std::move(refusal)};
+  // The release of a file that has just been closed may still wait for the log.
+  if (request.encodeAs && hasWriters(*parts_.store.snapshot(), id.inode))
+    co_await parts_.commands.settled();
   const auto file = co_await sizeOf_(id.inode);
   if (!file) co_return refused(file.error().code());
 
@@ -145,6 +149,7 @@ Refusal MoveService::chooseTarget(MoveRequest& request, const Node& file) {
         request.sameChains && parts_.osts.map().featureLevel >= kLevelOwnedSnapshots;
     return placeUnshared(request.target, file, clones, parts_.choices, parts_.osts);
   }
+  if (request.encodeAs) return chooseEncodedTarget(request, file);
   auto refusal = admitTarget(request.target, file, parts_.choices, parts_.osts);
   if (refusal.error != 0) return refusal;
   const PlacementWish wish{.node = request.node, .rack = request.rack, .dryRun = request.dryRun};
@@ -157,8 +162,8 @@ Refusal MoveService::chooseTarget(MoveRequest& request, const Node& file) {
 
 kj::Promise<MoveState> MoveService::advance(MoveId id, Writers writers) {
   pauses_.end(id.inode, id.token);
-  if (!findMove(*parts_.store.snapshot(), id.inode, id.session, id.token))
-    co_return refused(ECANCELED);
+  const auto move = findMove(*parts_.store.snapshot(), id.inode, id.session, id.token);
+  if (!move) co_return refused(ECANCELED);
   if (isUnsharingToken(id.token)) {
     // The right to write a file does not include pausing its writers.
     if (!hasSharedObjects(*parts_.store.snapshot(), id.inode)) co_return refused(ECANCELED);
@@ -166,8 +171,10 @@ kj::Promise<MoveState> MoveService::advance(MoveId id, Writers writers) {
     co_return refused(ECANCELED);
   }
   MoveState state;
+  // An encoding needs no pause either, because the first writer interrupts it.
   if (const auto file = findInode(*parts_.store.snapshot(), id.inode);
-      writers != Writers::kContinue && file && decodeLayoutOf(*file).isShared()) {
+      writers != Writers::kContinue && file &&
+      (decodeLayoutOf(*file).isShared() || move->target.isEncoded())) {
     state.pause = kSharedSource | decodeLayoutOf(*file).sharing;
   } else if (writers != Writers::kContinue) {
     const auto pause = co_await pauses_.begin({.inode = id.inode,
@@ -233,7 +240,9 @@ kj::Promise<int> MoveService::commit(MoveCommit request) {
   if (!request.byAdministrator && weakensSealed(*file, move->target, parts_.choices))
     co_return EPERM;
   int error = 0;
-  if ((request.pause & kSharedSource) != 0) {
+  if (move->target.isEncoded()) {
+    error = co_await commitEncoded(std::move(request), move->target);
+  } else if ((request.pause & kSharedSource) != 0) {
     error = co_await commitShared(std::move(request));
   } else if (isUnsharingToken(id.token)) {
     error = EINVAL;
@@ -261,6 +270,7 @@ void MoveService::noteEnded(InodeId inode) {
 kj::Promise<Result<Node>> MoveService::currentLayout(InodeId inode, bool unshare) {
   if (const auto file = unshare ? findInode(*parts_.store.snapshot(), inode) : std::nullopt;
       file && file->isRegular() && decodeLayoutOf(*file).isShared() &&
+      !decodeLayoutOf(*file).isEncoded() &&
       holdersOf(*parts_.store.snapshot(), inode, decodeLayoutOf(*file), 2).size() == 1)
     co_await parts_.commands.run(UnshareOp{inode});
   while (pauses_.has(inode)) co_await pauses_.whenOver(inode);

@@ -32,6 +32,8 @@ struct MoveRequest {
   bool dryRun = false;
   bool unshare = false, sameChains = false;
   bool byAdministrator = false;
+  ParityCode encodeAs = {};  // if set, only the pool of `target` counts
+  bool withClones = false;   // the commit may take the other holders along
 };
 
 struct MoveCommit {
@@ -91,6 +93,15 @@ class MoveService {
   // Leaves the target in the request.
   Refusal chooseTarget(MoveRequest& request, const Node& file);
   kj::Promise<int> commitShared(MoveCommit request);
+  // These three are in file_encoding.cc.
+  Refusal chooseEncodedTarget(MoveRequest& request, const Node& file);
+  // The other holders of the file's objects, which all have to get the encoded ones too.
+  Refusal findFollowers(const Node& file, const Layout& target, bool withClones,
+                        bool byAdministrator, std::vector<InodeId>& followers) const;
+  kj::Promise<int> commitEncoded(MoveCommit request, Layout target);
+  // Runs the swap after recalling the layout of `moved` from all clients but `keeper`.
+  kj::Promise<int> swapShared(SwapSharedOp op, std::vector<InodeId> moved, SessionId mover,
+                              SessionId keeper);
   void noteEnded(InodeId inode);
   // Adds the target as it is stored now, after placing what the source has grown into.
   kj::Promise<MoveState> describe(MoveId id, MoveState state);

@@ -22,6 +22,14 @@ Refusal keepPartOnMdt(Layout& target, const Layout& source) {
   return {};
 }
 
+// A decoded file loses the setting, or the manager would encode it again at once.
+Refusal chooseParitySetting(Layout& target, const Layout& source, const Choices& choices) {
+  if (!target.parity && !source.isEncoded()) target.parity = source.parity;
+  if (!target.parity || target.parity == source.parity) return {};
+  auto admitted = choices.admitCode(target.parity, target.components.back().pool);
+  return {admitted.error, std::move(admitted.message)};
+}
+
 Refusal checkNamedOsts(const Component& component, const OstTable& osts) {
   auto named = component.ostList;
   if (component.stripeOffset != kAnyOst) named.push_back(component.stripeOffset);
@@ -36,6 +44,10 @@ Refusal checkNamedOsts(const Component& component, const OstTable& osts) {
 Refusal admitTarget(Layout& target, const Node& file, const Choices& choices,
                     const OstTable& osts) {
   if (target.components.empty()) return {EINVAL, "the new layout has no components"};
+  if (target.isEncoded())
+    return {EINVAL, "a layout cannot name parity groups; use `tfs migrate --parity`"};
+  if (auto refusal = chooseParitySetting(target, file.layout(), choices); refusal.error != 0)
+    return refusal;
   if (auto refusal = keepPartOnMdt(target, file.layout()); refusal.error != 0) return refusal;
   for (auto& component : target.components) {
     if (auto refusal = checkNamedOsts(component, osts); refusal.error != 0) return refusal;

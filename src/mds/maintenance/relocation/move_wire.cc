@@ -48,7 +48,9 @@ kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall cal
                       .dryRun = in.getDryRun(),
                       .unshare = in.getUnshare(),
                       .sameChains = in.getSameChains(),
-                      .byAdministrator = isUnrestricted && in.getByAdministrator()};
+                      .byAdministrator = isUnrestricted && in.getByAdministrator(),
+                      .encodeAs = {in.getDataFragments(), in.getParityFragments()},
+                      .withClones = isUnrestricted && !in.getWithoutClones()};
   const auto state = co_await moves.begin(std::move(request));
   reply(state, call.getResults());
 }

@@ -33,7 +33,9 @@ ServingSpread servingSpreadOf(const Component& component, const OstTable& osts) 
     for (const ChainMember& member : row->members)
       if (const Ost* ost = osts.find(member.ost); ost != nullptr && member.serves())
         racks.insert(ost->record.rack);
-    least.members = std::min<size_t>({least.members, row->serving(), row->copies()});
+    // A group counts as the copies that survive as many failures.
+    const auto serving = static_cast<size_t>(std::max(row->margin() + 1, 0));
+    least.members = std::min<size_t>({least.members, serving, row->copies()});
     least.racks = std::min<size_t>({least.racks, racks.size(), row->copies()});
   }
   return least;

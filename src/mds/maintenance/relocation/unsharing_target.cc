@@ -32,17 +32,19 @@ bool allTakeClones(const Layout& layout, const OstTable& osts) {
 }
 
 Layout onSameChains(const Layout& source) {
-  Layout target{.components = source.components};
+  Layout target{.components = source.components, .parity = source.parity};
   for (Component& component : target.components)
     component.exists.assign(component.chains.size(), false);
   return target;
 }
 
-// The default number of copies may have changed since the file was written.
+// The default number of copies may have changed since the file was written. The former shape of
+// an encoded file names its copies.
 Layout onNewChains(const Layout& source, bool keepsPools, const Choices& choices) {
   Layout target = striping::shapeOf(source);
   for (Component& component : target.components) {
     if (!keepsPools) component.pool.clear();
+    if (source.isEncoded()) continue;
     const uint32_t present = copiesIn(source, component.startBytes, component.endBytes);
     if (present != 0 && present != choices.copiesFor(component))
       component.copies = static_cast<uint8_t>(present);
@@ -55,7 +57,7 @@ Layout onNewChains(const Layout& source, bool keepsPools, const Choices& choices
 Refusal placeUnshared(Layout& target, const Node& file, bool sameChains, Choices& choices,
                       const OstTable& osts) {
   const Layout source = file.layout();
-  if (sameChains && allTakeClones(source, osts)) {
+  if (sameChains && !source.isEncoded() && allTakeClones(source, osts)) {
     target = onSameChains(source);
     return {};
   }
@@ -66,6 +68,10 @@ Refusal placeUnshared(Layout& target, const Node& file, bool sameChains, Choices
   };
   auto inPool = place(onNewChains(source, true, choices));
   if (inPool.error == 0) return inPool;
+  if (source.isEncoded()) {
+    auto anywhere = inPool.error == EAGAIN ? inPool : place(onNewChains(source, false, choices));
+    return anywhere.error == 0 ? anywhere : inPool;
+  }
   // The file's own chains take writes although its pool has too few nodes for new ones.
   auto other = place(onSameChains(source));
   // EINVAL: one of its OSTs is draining or lost, and the pool has no replacement.

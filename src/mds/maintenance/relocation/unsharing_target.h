@@ -8,7 +8,8 @@
 namespace trainfs::mds {
 
 // The file keeps its copies. With `sameChains`, it stays on its chains if they take new objects; no
-// space is checked or promised then. EAGAIN: placement is not possible yet.
+// space is checked or promised then. EAGAIN: placement is not possible yet. An encoded file gets
+// its former shape on new chains.
 Refusal placeUnshared(Layout& target, const Node& file, bool sameChains, Choices& choices,
                       const OstTable& osts);
 

@@ -124,7 +124,7 @@ TierTable::Location TierTable::locate(const Attributes& file, const Layout& layo
         static_cast<double>(1 + striping::objectSize(layout, placed.object.component,
                                                      placed.object.stripe, file.sizeBytes));
     bytes += objectBytes;
-    withCopies += objectBytes * copiesOf(placed.chain);
+    withCopies += objectBytes * static_cast<double>(storedBytes(placed.chain, kGiB)) / kGiB;
     if (const auto tier = tierOf(placed.chain)) onTier[indexOf(*tier)] += objectBytes;
   }
   if (bytes == 0) return {};

@@ -30,7 +30,7 @@ class TierTable {
 
   struct Location {
     std::optional<Tier> tier;  // that has at least 7/8 of the data on OSTs
-    uint64_t storedBytes = 0;  // with all copies
+    uint64_t storedBytes = 0;  // with all copies, or with the parity
   };
   Location locate(const Attributes& file, const Layout& layout);
 

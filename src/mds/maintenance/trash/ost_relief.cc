@@ -43,7 +43,7 @@ OstRelief::OstRelief(const PolicyParts& parts, TrashFigures& figures, TrashPurge
 // ---- chains ----
 
 bool OstRelief::canDestroyOn(uint32_t chain) const {
-  return takesChanges(parts_.osts, {chain}) && !failedChains_.contains(chain);
+  return canDestroySome(parts_.osts, {chain}) && !failedChains_.contains(chain);
 }
 
 void OstRelief::addPurgeableChains(OstPurge& purge) const {

@@ -6,11 +6,11 @@
 #include <set>
 #include <utility>
 
-#include "mds/cluster/map/chain_heads.h"
 #include "mds/cluster/services/own_commands.h"
 #include "mds/cluster/services/reaper.h"
 #include "mds/coordination/leases/outdated.h"
 #include "mds/coordination/leases/reserved_quota.h"
+#include "mds/coordination/sizes/fragment_stats.h"
 #include "mds/maintenance/trash/trash_walk.h"
 #include "mds/maintenance/trees/tree_plan.h"
 #include "mds/readers/readers.h"
@@ -161,7 +161,7 @@ kj::Promise<Result<TrashWalkResult>> TrashService::runWalk(TrashWalkPart part, b
   walk.surroundings.isBusy = [this](InodeId inode) {
     return more_.promised.has(inode) || parts_.leases.holds().isHeld(inode);
   };
-  walk.surroundings.isLost = [this](ChainId chain) { return isChainLost(parts_.osts, chain); };
+  walk.surroundings.isLost = [this](ChainId chain) { return isDataLost(parts_.osts, chain); };
   // What earlier rounds have purged cannot be reported again. The next step meets the failure.
   try {
     const Status done = co_await runRounds(walk);
@@ -370,7 +370,7 @@ kj::Promise<KeptFacts> TrashService::seeKept(InodeId inode) {
   });
   while (more_.promised.has(inode)) co_await more_.promised.changed();
   co_return describeKept(*parts_.store.snapshot(), inode,
-                         [this](ChainId chain) { return isChainLost(parts_.osts, chain); });
+                         [this](ChainId chain) { return isDataLost(parts_.osts, chain); });
 }
 
 kj::Promise<Status> TrashService::purgeTrash(TrashOp op) {

@@ -12,13 +12,13 @@
 namespace trainfs::mds {
 namespace {
 
-// As trainfs_stat() reports them, but at least 1.
-uint32_t copiesForTotals(const InodeRecord& file) {
+// With the copies that trainfs_stat() reports, but at least 1, or with the parity.
+uint64_t storedBytesForTotals(const InodeRecord& file, uint64_t bytes) {
   const auto layout = striping::decodeLayout(file.layout);
-  if (!layout) return 1;
+  if (!layout) return bytes;
   const auto first = std::ranges::find(layout->components, false, &Component::isOnMdt);
-  if (first == layout->components.end() || !first->instantiated()) return 1;
-  return copiesOf(first->chains.front());
+  if (first == layout->components.end() || !first->instantiated()) return bytes;
+  return storedBytes(first->chains.front(), bytes);
 }
 
 ShareId primaryNameOf(const InodeRecord& record) {
@@ -35,7 +35,7 @@ Contribution contributionOfInode(const View& view, uint16_t mdt, InodeId inode) 
   if (record->isDirectory())
     return {inode, totals, primaryNameOf(*record), isSnapshotsEntry(*record, kSnapshotsName)};
   if (totals.regularBytes != 0)
-    totals.replicatedBytes = totals.regularBytes * copiesForTotals(*record);
+    totals.replicatedBytes = storedBytesForTotals(*record, totals.regularBytes);
   if (record->isRegular() && view.hasAny(byInodePrefix(Relation::kWriter, inode))) totals.inUse = 1;
   return {record->parent, totals};
 }

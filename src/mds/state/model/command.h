@@ -45,7 +45,7 @@ struct SetLayoutOp {
   bool create = false, replace = false;  // XATTR_CREATE, XATTR_REPLACE
 
   static constexpr uint8_t kNumber = 8;
-  FeatureLevel featureLevel() const { return 0; }
+  FeatureLevel featureLevel() const { return featureLevelWith(layout); }
   Growth growth() const { return Growth::kGrows; }
   Footprint footprint() const {
     // The recalls were those of the request that it replaces.
@@ -549,7 +549,9 @@ struct HoldDirectoryOp {
 
   static constexpr uint8_t kNumber = 38;
   FeatureLevel featureLevel() const {
-    return moreChains.empty() ? kLevelAsyncDirops : kLevelSmallFiles;
+    FeatureLevel level = moreChains.empty() ? kLevelAsyncDirops : kLevelSmallFiles;
+    for (const Layout& layout : layouts) level = featureLevelWith(layout, level);
+    return level;
   }
   Growth growth() const { return Growth::kGrows; }
   Footprint footprint() const { return Footprint::ofService(directory); }
@@ -579,7 +581,7 @@ struct BeginMoveOp {  // the command's session is the mover
   uint32_t generation = 0;  // of the layout for which the target was made
 
   static constexpr uint8_t kNumber = 40;
-  FeatureLevel featureLevel() const { return kLevelRelocation; }
+  FeatureLevel featureLevel() const { return featureLevelWith(target, kLevelRelocation); }
   Growth growth() const { return Growth::kNone; }
   Footprint footprint() const { return Footprint::ofService(inode); }
   static void fields(auto& codec, auto& op) { codec(op.inode, op.token, op.target, op.generation); }
@@ -716,7 +718,8 @@ struct CloneOp {  // the command's session writes the target
   }
 };
 
-struct UnshareOp {  // does nothing unless the file is the only holder of its own objects
+// Does nothing unless the file is the only holder of its own objects, and is not encoded.
+struct UnshareOp {
   InodeId inode;
 
   static constexpr uint8_t kNumber = 49;
@@ -726,7 +729,9 @@ struct UnshareOp {  // does nothing unless the file is the only holder of its ow
   static void fields(auto& codec, auto& op) { codec(op.inode); }
 };
 
-struct SwapSharedOp {  // needs no pause, because shared objects do not change
+// Needs no pause, because shared objects do not change. It also installs an encoded target, whose
+// source has had no writer. `clones` must then be all other holders, with those in the trash.
+struct SwapSharedOp {
   SwapLayoutOp swap;
   uint32_t sharing = 0;         // of the layout that the mover has copied
   std::vector<InodeId> clones;  // holders that get the new objects too
@@ -919,7 +924,7 @@ struct ImportOp {  // passes over an entry whose name is not as planned
   std::vector<std::pair<InodeId, SessionId>> holders;  // see UnlinkOp
 
   static constexpr uint8_t kNumber = 64;
-  FeatureLevel featureLevel() const { return kLevelBuckets; }
+  FeatureLevel featureLevel() const { return featureLevelWith(layout, kLevelBuckets); }
   Growth growth() const { return Growth::kGrows; }
   Footprint footprint() const { return Footprint::ofService(kNoInode); }
   static void fields(auto& codec, auto& op) {

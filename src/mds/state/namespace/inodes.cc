@@ -9,6 +9,7 @@
 #include "mds/state/namespace/buckets/origins.h"
 #include "mds/state/namespace/buckets/unwritten.h"
 #include "mds/state/namespace/access_time_table.h"
+#include "mds/state/namespace/encodings.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/tiered_table.h"
@@ -173,7 +174,9 @@ bool related(const View& view, Relation relation, SessionId session, InodeId ino
 void relate(Txn& txn, Relation relation, SessionId session, InodeId inode) {
   txn.put(bySessionKey(relation, session, inode), {});
   txn.put(byInodeKey(relation, inode, session), {});
-  if (relation == Relation::kWriter) noteWriter(txn, inode);
+  if (relation != Relation::kWriter) return;
+  interruptEncoding(txn, inode);
+  noteWriter(txn, inode);
 }
 
 void unrelate(Txn& txn, Relation relation, SessionId session, InodeId inode) {

@@ -89,8 +89,9 @@ std::map<uint32_t, uint64_t> chainBytesOf(InodeId inode, const KeptInode& kept) 
   for (const auto& [object, chain, exists] : striping::objectsOf(inode, *layout, true)) {
     const unsigned __int128 size =
         striping::objectSize(*layout, object.component, object.stripe, file.sizeBytes);
-    if (const uint64_t share = roundUpToAllocation(size * used / file.sizeBytes); share != 0)
-      bytes[chain.value] += share;
+    const uint64_t share = roundUpToAllocation(
+        bytesPerMember(chain, static_cast<uint64_t>(size * used / file.sizeBytes)));
+    if (share != 0) bytes[chain.value] += share;
   }
   return bytes;
 }

@@ -32,7 +32,7 @@ bool isOnlyInTrash(const View& view, const ObjectId& object);
 // The inodes that prepared cross-MDT transactions will restore. Their records must stay.
 std::set<InodeId> promisedRevivals(const View& view);
 
-// What a record adds to the usage of its holder: on the MDT, and for one copy on each chain.
+// What a record adds to the usage of its holder: on the MDT, and on one member of each chain.
 uint64_t storedBytesOf(const KeptInode& kept);
 std::map<uint32_t, uint64_t> chainBytesOf(InodeId inode, const KeptInode& kept);
 void countTrashUsage(Txn& txn, uint32_t uid, int64_t entries, int64_t bytes);

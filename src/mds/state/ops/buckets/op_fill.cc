@@ -64,10 +64,11 @@ Result<Outcome> run(const BeginFillOp& op, const Command& command, Txn& txn) {
   const auto file = findInode(txn, op.inode);
   const auto record = findOrigin(txn, op.inode);
   if (!file || !isReleased(*file) || !record || record->origin != op.origin) return Errno(ESTALE);
-  CreateOp create{.mode = S_IFREG | S_IRUSR | S_IWUSR,
-                  .writing = true,
-                  .newInode = op.newInode,
-                  .layout = {.components = op.layout.components}};
+  CreateOp create{
+      .mode = S_IFREG | S_IRUSR | S_IWUSR,
+      .writing = true,
+      .newInode = op.newInode,
+      .layout = {.components = op.layout.components, .parity = decodeLayoutOf(*file).parity}};
   auto& layout = create.layout;
   if (command.session == kMdsItself || layout.components.empty() ||
       !striping::checkLayout(layout).empty() || striping::anyExists(layout))

@@ -95,8 +95,8 @@ Result<Outcome> run(const UnshareOp& op, const Command& /*command*/, Txn& txn) {
   if (!record) return record.error();
   if (!record->isRegular()) return Errno(EINVAL);
   auto layout = decodeLayoutOf(*record);
-  if (layout.isShared() && layout.source == kNoInode && !truncating(txn, op.inode) &&
-      holdersOf(txn, op.inode, layout, 2) == std::vector{op.inode} &&
+  if (layout.isShared() && !layout.isEncoded() && layout.source == kNoInode &&
+      !truncating(txn, op.inode) && holdersOf(txn, op.inode, layout, 2) == std::vector{op.inode} &&
       !trashKeepsObjects(txn, op.inode, layout.generation)) {
     dropHolder(txn, op.inode, layout);
     ++layout.sharing;

@@ -55,6 +55,7 @@ Result<Outcome> run(const SetLayoutOp& op, const Command& command, Txn& txn) {
   auto record = loadInode(txn, op.inode);
   if (!record) return record.error();
   if ((!record->isDirectory() && !record->isRegular()) || op.layout.released) return Errno(EINVAL);
+  if (op.layout.isEncoded()) return Errno(EINVAL);  // only a move makes fragments
   if (auto allowed = maySetXattrs(*record); !allowed) return allowed.error();
   if (op.create && !record->layout.empty()) return Errno(EEXIST);
   if (op.replace && record->layout.empty()) return Errno(ENODATA);

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <functional>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/namespace/encodings.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/shares.h"
@@ -31,6 +33,47 @@ bool isMdsUsingObjects(const View& view, InodeId inode) {
   return view.get(truncationKey(inode)) || related(view, Relation::kWriter, kMdsItself, inode);
 }
 
+// Every stripe of an encoded layout has its fragments, also if the file has no data there.
+bool namesAllStripes(const SwapLayoutOp& op, const Layout& target) {
+  std::set<uint32_t> stripes;
+  for (const auto& [component, stripe] : op.exists) {
+    if (component + 1U != target.components.size() ||
+        stripe >= target.components.back().chains.size())
+      return false;
+    stripes.insert(stripe);
+  }
+  return stripes.size() == target.components.back().chains.size();
+}
+
+// A holder of another size stays correct. Shared objects have no data beyond the size of any
+// holder, and an encoded file reads as zeros beyond `encodedBytes`.
+Result<Outcome> swapEncoded(const SwapSharedOp& op, const Command& command, Txn& txn,
+                            const InodeRecord& file, const MoveRecord& move) {
+  const InodeId inode = op.swap.inode;
+  if (!isMoveValid(move, file)) return Errno(ECANCELED);
+  if (auto good = checkEncodable(txn, file, move.target); !good) return good.error();
+  if (!namesAllStripes(op.swap, move.target)) return Errno(EINVAL);
+  const auto others = holdersToEncode(txn, inode, decodeLayoutOf(file));
+  if (!others) return others.error();
+  if (*others != op.clones) return Errno(EAGAIN);
+
+  Layout encoded = move.target;
+  encoded.sharing = 1;
+  encoded.source = inode;
+  Component& onGroups = encoded.components.back();
+  onGroups.exists.assign(onGroups.chains.size(), true);
+  for (const InodeId holder : op.clones) {
+    giveEncodedLayout(txn, holder, encoded, command.now);
+    if (txn.get(inodeKey(holder)))
+      logChange(txn, command, {.type = ChangeType::kLayout, .target = holder});
+  }
+  giveEncodedLayout(txn, inode, encoded, command.now);
+  txn.erase(moveKey(inode));
+  txn.erase(usedGenerationKey(inode));
+  logChange(txn, command, {.type = ChangeType::kLayout, .target = inode});
+  return Outcome{.inode = inode};
+}
+
 }  // namespace
 
 Result<Outcome> run(const BeginMoveOp& op, const Command& command, Txn& txn) {
@@ -46,6 +89,8 @@ Result<Outcome> run(const BeginMoveOp& op, const Command& command, Txn& txn) {
   if (!isValid(op.target) || striping::anyExists(op.target) ||
       endOnMdt(op.target) != endOnMdt(source))
     return Errno(EINVAL);
+  if (op.target.isEncoded())
+    if (auto good = checkEncodable(txn, *record, op.target); !good) return good.error();
   MoveRecord move{.session = command.session,
                   .token = op.token,
                   .generation = source.generation,
@@ -75,6 +120,7 @@ Result<Outcome> run(const SwapLayoutOp& op, const Command& command, Txn& txn) {
   auto move = findMove(txn, op.inode, command.session, op.token);
   auto record = findInode(txn, op.inode);
   if (!move || !record || !isMoveValid(*move, *record)) return Errno(ECANCELED);
+  if (move->target.isEncoded()) return Errno(EINVAL);
   if (isMdsUsingObjects(txn, op.inode)) return Errno(EAGAIN);
   auto& components = move->target.components;
   for (const auto& [component, stripe] : op.exists) {
@@ -95,6 +141,9 @@ Result<Outcome> run(const SwapSharedOp& op, const Command& command, Txn& txn) {
   const InodeId inode = op.swap.inode;
   auto record = findInode(txn, inode);
   if (!record || !record->isRegular()) return Errno(ECANCELED);
+  if (const auto move = findMove(txn, inode, command.session, op.swap.token);
+      move && move->target.isEncoded())
+    return swapEncoded(op, command, txn, *record, *move);
   const auto old = decodeLayoutOf(*record);
   if (!old.isShared() || old.sharing != op.sharing) return Errno(EAGAIN);
   if (auto swapped = run(op.swap, command, txn); !swapped) return swapped;

@@ -52,7 +52,9 @@ Status checkSize(const SetAttrOp& op, const InodeRecord& record) {
   const bool empties = (op.mask & kSetSize) && op.sizeBytes == 0;
   if (isReleased(record) && !keepsData && !empties) return Errno(ENODATA);
   if (op.sizeBytes <= record.attributes.sizeBytes) return Done{};
-  if (!striping::componentAt(decodeLayoutOf(record), op.sizeBytes - 1)) return Errno(EFBIG);
+  auto layout = decodeLayoutOf(record);
+  if (layout.isEncoded()) layout = striping::shapeOf(layout);  // a write needs it to fit that
+  if (!striping::componentAt(layout, op.sizeBytes - 1)) return Errno(EFBIG);
   return Done{};
 }
 

@@ -326,7 +326,8 @@ class BatchRun {
 };
 
 bool isValidSeries(const LayoutSeries& series) {
-  if (series.size() == 0 || series.first.components.empty()) return false;
+  if (series.size() == 0 || series.first.components.empty() || series.first.isEncoded())
+    return false;
   for (size_t i = 0; i < series.size(); ++i)
     if (!striping::checkLayout(series.at(i)).empty()) return false;
   return true;

@@ -25,7 +25,7 @@ Status checkTarget(const std::string& target) {
 
 Status checkLayout(const CreateOp& op) {
   bool given = !op.layout.components.empty();
-  if (op.layout.released) return Errno(EINVAL);
+  if (op.layout.released || op.layout.isEncoded()) return Errno(EINVAL);
   if (given ? !striping::checkLayout(op.layout).empty() : S_ISREG(op.mode)) return Errno(EINVAL);
   return Done{};
 }
