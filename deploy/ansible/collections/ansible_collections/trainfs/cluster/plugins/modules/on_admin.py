@@ -97,7 +97,8 @@ def complete(cluster: Cluster, request: Json) -> Json:
 
 def parity(cluster: Cluster, request: Json) -> Json:
     code = request["code"]
-    if cluster.run_on_root("ro", "getstripe", "--parity").output.split()[-1:] == [code]:
+    words = cluster.run_on_root("ro", "getstripe", "--parity").output.split()
+    if code == next((word for word in reversed(words) if "+" in word), "none"):
         return {}
     cluster.run_on_root("rw", "setstripe", "--parity", code)
     return {"changed": True, "what": f"set the parity of the root directory to {code}"}
