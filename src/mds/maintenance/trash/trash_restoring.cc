@@ -96,6 +96,10 @@ class TrashRestoring final : public TrashWalk {
       notice(TrashNotice::kIncomplete, level.frame.path, missed);
   }
 
+  // The notes that counted its purged entries have gone with it. Further down, the directory above
+  // counts such an entry.
+  void passVanished(const std::string& path) override { notice(TrashNotice::kExpired, path); }
+
   Next prepareHandOver(Level& level) override {
     if (!surroundings_.makesTarget) return Next::kGoOn;
     const Status made = makeTarget(level);

@@ -222,6 +222,8 @@ bool TrashWalk::walkRemoved(Level& level) {
       if (maySee) isSecret = false;
       // With a forged cursor, a count would spell out the names.
       if (!isSecret) ++plan_.page.visited;
+    } else if (!name && isOnPath(level) && removed.id.name == names_[frame.depth]) {
+      passVanished(joinTrashPath(frame.path, removed.id.name));
     }
     if (isOnPath(level)) isSecret = false;  // the request has the name
     // The data of a small file may be in its record.

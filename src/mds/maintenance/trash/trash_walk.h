@@ -57,6 +57,8 @@ class TrashWalk {
   // MDT of the directory, after its removed names.
   virtual void passForbidden(const Level& /*level*/) {}
   virtual void endEntries(const Level& /*level*/) {}
+  // The entry at or above the request's path has left the trash while the walk was at it or inside.
+  virtual void passVanished(const std::string& /*path*/) {}
   // Before another MDT goes on at this level.
   virtual Next prepareHandOver(Level& /*level*/) { return Next::kGoOn; }
   virtual bool takesOnlyLatest() const { return false; }

@@ -243,6 +243,21 @@ TEST_CASE("a restore reports an entry that is purged while it is in the director
   CHECK(noticesOf(fs.finish(part)) == only(TrashNotice::kIncomplete, "top", 1));
 }
 
+TEST_CASE("a restore reports a tree that is purged whole while it is inside", "[mds]") {
+  TrashWalkFixture fs;
+  fs.add("top", kFolder);
+  fs.add("top/below", kFolder);
+  fs.add("top/below/first", kFile);
+  const InodeId second = fs.add("top/below/second", kFile);
+  fs.remove("top", 1);
+  auto part = fs.partOf(TrashVerb::kRestore, {.path = "top", .filter = {.removal = 1}}, kTreeOwner);
+  fs.surroundings.isBusy = [second](InodeId inode) { return inode == second; };
+  REQUIRE(fs.takeRound(part)->busy == second);
+  fs.surroundings = {};
+  REQUIRE(fs.purge({.path = "top"}).done.files == 1);
+  CHECK(noticesOf(fs.finish(part)) == only(TrashNotice::kExpired, "top"));
+}
+
 TEST_CASE("a restore stops at a quota, and continues later", "[mds]") {
   TrashWalkFixture fs;
   fs.add("top", kFolder);
