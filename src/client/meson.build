@@ -6,7 +6,7 @@ client_data_lib = static_library('client_data',
   'base/alarms.cc', 'base/grant_table.cc', 'base/statistics.cc', 'records/record_file.cc',
   'base/write_buffers.cc',
   client_data_sources,
-  dependencies: [base, auth, dependency('threads')])
+  dependencies: [base, auth, parity, dependency('threads')])
 client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth, parity])
 
 client_options_dep = declare_dependency(dependencies: base,

@@ -94,6 +94,11 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
   counter("trainfs_client_changes_resent_total",
           "Writes, punches and syncs resent to the new head of a chain.",
           statistics.changesToNewHead);
+  counter("trainfs_client_parity_fetched_bytes_total",
+          "Bytes read from the fragments of erasure-coded files.", statistics.parityFetchedBytes);
+  counter("trainfs_client_parity_decoded_bytes_total",
+          "Bytes of erasure-coded files that were decoded from other fragments.",
+          statistics.parityDecodedBytes);
   gauge("trainfs_client_oss_connections", "Connections to OSSs.", statistics.dataConnections);
   gauge("trainfs_client_may_cache",
         "1 while the client's MDS lease is valid and caching is enabled, otherwise 0.", mayCache);

@@ -58,6 +58,8 @@ std::string Statistics::text() const {
     appendCounter(text, "replica.reads_moved." + std::string(kReadMoveNames[i]), readsMoved[i]);
   appendCounter(text, "replica.reads_referred", readsReferred);
   appendCounter(text, "replica.changes_resent", changesToNewHead);
+  appendCounter(text, "parity_fetched_bytes", parityFetchedBytes);
+  appendCounter(text, "parity_decoded_bytes", parityDecodedBytes);
   appendTimer(text, "mds.questions", mdsQuestions);
   appendTimer(text, "mds.changes", mdsChanges);
   for (size_t i = 0; i < kMdsCallKinds; ++i)

@@ -113,6 +113,8 @@ struct Statistics {
   std::atomic<uint64_t> readsReferred{0};      // reads that a replica referred to the chain's head
   std::atomic<uint64_t> changesToNewHead{0};   // writes, punches and syncs resent to a new head
   std::array<std::atomic<uint64_t>, kReadMoveNames.size()> readsMoved{};  // by ReadMove
+  std::atomic<uint64_t> parityFetchedBytes{0};  // read from fragments, healthy or not
+  std::atomic<uint64_t> parityDecodedBytes{0};  // computed from other fragments
   // Read from an OST on this node, on another node of its rack, or elsewhere.
   std::atomic<uint64_t> bytesNodeLocal{0}, bytesRackLocal{0}, bytesRemote{0};
   std::atomic<uint64_t> memoryCacheBytes{0}, memoryCacheLimitBytes{0};  // at present

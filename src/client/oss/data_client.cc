@@ -8,6 +8,7 @@
 #include "client/oss/borrowed_objects.h"
 #include "client/oss/clone_run.h"
 #include "client/oss/data_request.h"
+#include "client/oss/parity/encoded_objects.h"
 #include "client/oss/request_router.h"
 
 namespace trainfs::client {
@@ -16,12 +17,14 @@ namespace {
 
 constexpr size_t kConnectionsMax = 32768;
 constexpr uint32_t kDataThreadsMax = 256;
+// Of every sync of a whole encoded object, which has no unsynced changes.
+constexpr uint64_t kEncodedVerifier = 1;
 
 // Reads by itself what it can; cuts what else callers ask for into frames, for the router.
-class RoutedDataClient final : public DataClient {
+class RoutedDataClient final : public DataClient, private FragmentSource {
  public:
   explicit RoutedDataClient(const DataClientOptions& options)
-      : router_(options), statistics_(options.statistics) {
+      : router_(options), statistics_(options.statistics), encoded_(*this, options) {
     router_.start();
     if (options.localReads)
       borrowed_.emplace([this](uint16_t mdt) { return router_.session(mdt); }, router_.replicas(),
@@ -60,7 +63,15 @@ class RoutedDataClient final : public DataClient {
 
   void read(std::vector<ReadPiece> pieces, Completion done, Unwanted unwanted) override {
     if (readLocally(pieces)) return done(Done{});
+    if (EncodedObjects::isAmong(pieces))
+      return encoded_.read(std::move(pieces), std::move(done), std::move(unwanted));
+    sendRead(pieces, {}, std::move(done), std::move(unwanted));
+  }
+
+  void sendRead(const std::vector<ReadPiece>& pieces, FragmentAttempt attempt, Completion done,
+                Unwanted unwanted) override {
     Plan plan(router_, BulkOp::kRead);
+    plan.operation().attempt = attempt;
     plan.operation().unwanted = std::move(unwanted);
     plan.operation().done = std::move(done);
     for (const ReadPiece& piece : pieces) {
@@ -91,7 +102,10 @@ class RoutedDataClient final : public DataClient {
     plan.submit();
   }
 
-  void withdraw() override { router_.withdraw(); }
+  void withdraw() override {
+    router_.withdraw();
+    encoded_.withdraw();
+  }
 
   void punchUnless(Misplaced misplaced, std::vector<ObjectExtent> extents,
                    ChangeCompletion done) override {
@@ -103,7 +117,15 @@ class RoutedDataClient final : public DataClient {
 
   void checksums(std::vector<SearchPiece> pieces, ChecksumCompletion done,
                  Unwanted unwanted) override {
+    if (EncodedObjects::isAmong(pieces))
+      return encoded_.checksums(std::move(pieces), std::move(done), std::move(unwanted));
+    sendChecksums(pieces, {}, std::move(done), std::move(unwanted));
+  }
+
+  void sendChecksums(const std::vector<SearchPiece>& pieces, FragmentAttempt attempt,
+                     ChecksumCompletion done, Unwanted unwanted) override {
     Plan plan(router_, BulkOp::kChecksums);
+    plan.operation().attempt = attempt;
     plan.operation().checksumsDone = std::move(done);
     plan.operation().unwanted = std::move(unwanted);
     if (level_ < kLevelRelocation) plan.fail(EOPNOTSUPP);
@@ -117,6 +139,7 @@ class RoutedDataClient final : public DataClient {
     for (const ClonePiece& piece : pieces) {
       // A request belongs to the session with one MDT.
       if (piece.source.inode.birthMdt() != piece.target.inode.birthMdt()) error = EOPNOTSUPP;
+      if (isParityGroup(piece.chain)) error = EOPNOTSUPP;
       if (piece.source == piece.target) error = EINVAL;
     }
     if (error != 0 || pieces.empty()) {
@@ -143,21 +166,35 @@ class RoutedDataClient final : public DataClient {
   }
 
   void fencePredecessor(std::vector<ObjectRef> objects, std::function<void()> done) override {
+    // Only a move writes fragments, and no process continues the move of another.
+    std::erase_if(objects, [](const ObjectRef& each) { return isParityGroup(each.chain); });
     router_.fence(objects, std::move(done));
   }
 
   bool timesOutChanges() const override { return router_.isSoft(); }
 
   void stat(std::vector<ObjectRef> objects, StatCompletion done) override {
-    sendStat(objects, std::move(done), false);
+    if (EncodedObjects::isAmong(objects))
+      return encoded_.stat(std::move(objects), false, std::move(done));
+    sendStat(objects, false, {}, std::move(done));
   }
 
   void evict(std::vector<ObjectRef> objects, StatCompletion done) override {
-    sendStat(objects, std::move(done), true);
+    if (EncodedObjects::isAmong(objects))
+      return encoded_.stat(std::move(objects), true, std::move(done));
+    sendStat(objects, true, {}, std::move(done));
   }
 
   void seek(std::vector<SearchPiece> pieces, Sought sought, SeekCompletion done) override {
+    if (EncodedObjects::isAmong(pieces))
+      return encoded_.seek(std::move(pieces), sought, std::move(done));
+    sendSeek(pieces, sought, {}, std::move(done));
+  }
+
+  void sendSeek(const std::vector<SearchPiece>& pieces, Sought sought, FragmentAttempt attempt,
+                SeekCompletion done) override {
     Plan plan(router_, sought == Sought::kData ? BulkOp::kSeekData : BulkOp::kSeekHole);
+    plan.operation().attempt = attempt;
     plan.operation().seekDone = std::move(done);
     plan.operation().found.resize(pieces.size());
     for (const SearchPiece& piece : pieces) plan.addPlace(piece);
@@ -165,8 +202,29 @@ class RoutedDataClient final : public DataClient {
   }
 
  private:
-  void sendStat(const std::vector<ObjectRef>& objects, StatCompletion done, bool evicts) {
+  // A probe is a read of its own, so that no caller waits for a member that may still be silent.
+  GroupState groupState(const ObjectRef& whole) override {
+    const uint16_t mdt = whole.object.inode.birthMdt();
+    if (!router_.hasChain(mdt, whole.chain)) return {};  // the router waits for the row
+    uint32_t probes = 0;
+    const GroupState state = router_.replicas().groupState(mdt, whole.chain, probes);
+    for (uint32_t fragment = 0; probes >> fragment != 0; ++fragment) {
+      if ((probes >> fragment & 1) == 0) continue;
+      const auto page = std::make_shared<std::vector<std::byte>>(4 * kKiB);
+      const ObjectExtent extent{fragmentId(whole.object, fragment), whole.chain, 0, page->size()};
+      sendRead({{.extent = extent, .data = *page, .mustExist = true}}, 1, [page](Status) {}, {});
+    }
+    return state;
+  }
+
+  void after(std::chrono::milliseconds delay, Completion done, Unwanted unwanted) override {
+    router_.after(delay, std::move(done), std::move(unwanted));
+  }
+
+  void sendStat(const std::vector<ObjectRef>& objects, bool evicts, FragmentAttempt attempt,
+                StatCompletion done) override {
     Plan plan(router_, BulkOp::kStat);
+    plan.operation().attempt = attempt;
     plan.operation().statDone = std::move(done);
     plan.operation().evicts = evicts;
     plan.operation().figures.resize(objects.size());
@@ -180,7 +238,7 @@ class RoutedDataClient final : public DataClient {
     uint64_t bytes = 0;
     std::erase_if(pieces, [&](const ReadPiece& piece) {
       // No stripes: the caller wants the replica of one particular OST, which a loan may not be.
-      if (piece.stripes == 0) return false;
+      if (piece.stripes == 0 || isParityGroup(piece.extent.chain)) return false;
       if (!router_.hasChain(piece.extent.object.inode.birthMdt(), piece.extent.chain)) return false;
       uint32_t ost = 0;
       if (piece.data.size() != piece.extent.lengthBytes ||
@@ -202,6 +260,7 @@ class RoutedDataClient final : public DataClient {
    public:
     Plan(RequestRouter& router, BulkOp op)
         : router_(router),
+          op_(op),
           operation_(std::make_unique<DataOperation>()),
           planner_(router, operation_.get(), op, router.frameBytes()) {}
     Plan(RequestRouter& router, BulkOp op, size_t pieces, ChangeCompletion done)
@@ -217,19 +276,27 @@ class RoutedDataClient final : public DataClient {
       bool valid = extent.lengthBytes == memoryBytes && extent.objectOffsetBytes <= kFileBytesMax &&
                    extent.lengthBytes <= kFileBytesMax - extent.objectOffsetBytes;
       if (!valid) error_ = EINVAL;
-      if (!valid || extent.lengthBytes == 0) return;
+      if (!valid || extent.lengthBytes == 0 || !admits(extent.object, extent.chain)) return;
+      if (isParityGroup(extent.chain) && op_ != BulkOp::kWrite) slice.flags |= kExtentMustExist;
       slice.object = extent.object;
       slice.offsetBytes = extent.objectOffsetBytes;
       planner_.add(extent.chain, extent.lengthBytes, slice);
     }
     void addObject(const ObjectRef& object) {
+      if (op_ == BulkOp::kSync && isWholeEncoded(object.object, object.chain)) {
+        operation_->verifiers[pieces_++] = kEncodedVerifier;
+        return;
+      }
+      if (!admits(object.object, object.chain)) return;
       planner_.add(object.chain, 0, {.object = object.object, .piece = pieces_++});
     }
     void addPlace(const SearchPiece& piece) {
+      if (!admits(piece.extent.object, piece.extent.chain)) return;
+      const bool mustExist = piece.mustExist || isParityGroup(piece.extent.chain);
       planner_.add(piece.extent.chain, 0,
                    {.object = piece.extent.object,
                     .offsetBytes = piece.extent.objectOffsetBytes,
-                    .flags = piece.mustExist ? kExtentMustExist : 0,
+                    .flags = mustExist ? kExtentMustExist : 0,
                     .piece = pieces_++});
     }
     void addBlocks(const SearchPiece& piece) {
@@ -267,7 +334,19 @@ class RoutedDataClient final : public DataClient {
     }
 
    private:
+    // Only fragments of a parity group are sent, and they cannot be punched.
+    bool admits(const ObjectId& object, ChainId chain) {
+      if (!isParityGroup(chain)) return true;
+      const auto fragment = fragmentOf(object);
+      if (!fragment || op_ == BulkOp::kPunch)
+        fail(EROFS);
+      else if (*fragment >= codeOf(chain).fragments())
+        fail(EINVAL);
+      return error_ == 0;
+    }
+
     RequestRouter& router_;
+    const BulkOp op_;
     std::unique_ptr<DataOperation> operation_;
     FramePlanner planner_;
     uint32_t pieces_ = 0;
@@ -277,6 +356,7 @@ class RoutedDataClient final : public DataClient {
 
   RequestRouter router_;
   Statistics* const statistics_;
+  EncodedObjects encoded_;
   std::atomic<FeatureLevel> level_{0};
   std::optional<BorrowedObjects> borrowed_;  // none: switched off
 };

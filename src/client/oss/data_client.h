@@ -11,6 +11,11 @@
 // Replicated chains: reads go to the nearest healthy member, and move to another one if it fails
 // or is slow. They return EIO only if every serving member fails. All else goes to the head.
 //
+// Parity groups: a request with a fragment's ID goes to the member with that fragment. It fails with
+// EHOSTDOWN if no member serves it or answers, and a short read is EIO. A request with a whole
+// object's ID needs ObjectExtent::encodedBytes, and is decoded as needed (parity/). A stat of a
+// whole object has no size, a sync does nothing, and a write or punch fails with EROFS.
+//
 // Changes are answered with verifiers, one per piece or object (BulkExtent::verifier): a change
 // that got another one than the sync after it may be lost.
 //
@@ -169,9 +174,10 @@ class DataClient {
   virtual void onStaleSession(std::function<void()> callback) = 0;
 
   // By that MDT's map. An OST that was declared lost is not down: its requests fail with EIO.
-  // A replicated chain is down if no member can answer, and lost if all members are.
+  // A replicated chain is down if no member can answer, and lost if all members are. A parity
+  // group is down if fewer than K fragments can answer, unless all others are lost.
   virtual bool isDown(uint16_t mdt, ChainId chain) const { return false; }
-  // The copies that serve reads, by that MDT's map.
+  // The copies, or members of a parity group, that serve reads, by that MDT's map.
   virtual std::vector<CopyPlace> servingCopies(uint16_t mdt, ChainId chain) const { return {}; }
 
   // How many OSTs are found to be on this machine, and are read without their OSS.

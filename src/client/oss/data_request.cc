@@ -103,7 +103,7 @@ void RequestPool::give(Request* request) {
   request->sums.clear();
   request->operation = nullptr;
   request->payloadBytes = request->badSums = request->refusals = 0;
-  request->sent = false;
+  request->sent = request->isTimer = false;
   request->equalDenials = 0;
   request->deniedGrants = 0;
   request->replica = {};

@@ -15,6 +15,7 @@
 #include "auth/grants.h"
 #include "client/base/striped_mutex.h"
 #include "client/oss/data_client.h"
+#include "client/oss/parity/fragment_source.h"
 #include "trainfs/base/mutex.h"
 #include "trainfs/protocol/bulk.h"
 
@@ -53,6 +54,7 @@ struct DataOperation {
   std::vector<std::vector<uint64_t>> checksums;
   std::vector<uint64_t> firstBlocks;
   bool evicts = false;  // a stat with kStatEvicts
+  FragmentAttempt attempt;
   Unwanted unwanted;
   Misplaced misplaced;
   std::atomic<uint32_t> requestsLeft{0};
@@ -86,7 +88,9 @@ struct ReplicaState {
   uint32_t epoch = 0;    // in which it was last sent to Request::ost; 0: not sent there
   bool isProbe = false;  // a change that may be sent although its chain is paused
 
-  // Reads only.
+  int failure = 0;       // of a fragment: it ends with this error as soon as it is parked
+
+  // Reads only; all requests for fragments have `health`.
   OstHealth* health = nullptr;  // of Request::ost
   bool hasMoved = false;
   uint32_t timeouts = 0;      // moves because a member was slow
@@ -118,6 +122,7 @@ struct Request {
   uint32_t badSums = 0;
   uint32_t refusals = 0;  // kRetry in a row
   bool sent = false;      // a server may have it: still carry it out, or use its memory
+  bool isTimer = false;   // it is only parked; see RequestRouter::after()
   GrantStep grant = GrantStep::kUnchecked;
   int grantError = 0;  // with kFetched: why the MDS gave none
   uint32_t equalDenials = 0;  // in a row, after the first one with these grants

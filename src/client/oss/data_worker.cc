@@ -146,6 +146,8 @@ bool DataWorker::handleInbox() {
     // It may have become unwanted on its way here, after the last withdrawal.
     if (request->canBeLeftOut())
       finish(request, EINTR);
+    else if (request->replica.failure != 0)
+      finish(request, request->replica.failure);
     else if (router_.isLost(*request))
       finish(request, EIO);
     else
@@ -184,6 +186,8 @@ void DataWorker::routeParked(bool all, TimePoint now) {
     parked_.erase(parked_.begin());
     if (stopping()) {
       finish(request, ESHUTDOWN);
+    } else if (request->isTimer) {
+      finish(request, 0);
     } else {
       if (options_.statistics != nullptr) ++options_.statistics->dataRerouted;
       router_.route(request);
@@ -239,6 +243,7 @@ void DataWorker::leaveOutUnwanted() {
 
 void DataWorker::expire(TimePoint startedBefore) {
   const auto late = [this, startedBefore, lost = router_.lostOsts()](const Request& request) {
+    if (request.isTimer) return false;
     if (request.started < startedBefore && !request.isFence()) return true;
     if (!isReplicated(request.chain)) return lost.contains({request.mdt, request.chain.value});
     return !lost.empty() && router_.replicas().isLost(request.mdt, request.chain);
@@ -286,6 +291,7 @@ void DataWorker::count(const Request& request, int error) {
   if (error != 0 || request.op != BulkOp::kRead) return;
   using enum ReplicaTable::Distance;
   Statistics& statistics = *options_.statistics;
+  if (isParityGroup(request.chain)) statistics.parityFetchedBytes += request.payloadBytes;
   const auto distance = router_.replicas().distanceTo(request.ost);
   (distance == kNode   ? statistics.bytesNodeLocal
    : distance == kRack ? statistics.bytesRackLocal

@@ -90,6 +90,7 @@ ReplicaTable::Ost& ReplicaTable::ostAt(uint32_t index) {
 }
 
 void ReplicaTable::takeRow(const ChainRow& row) {
+  if (row.isGroup()) return takeGroupRow(row);
   if (row.epoch == 0 || row.members.size() > kChainMembersMax) return;
   Chain& chain = chains_[row.id.value];
   if (row.epoch <= chain.route.head().epoch) return;
@@ -135,6 +136,7 @@ bool ReplicaTable::isDown(uint16_t mdt, ChainId chain) const {
   const auto lock = mutex_.share();
   auto found = chains_.find(chain.value);
   if (found == chains_.end()) return false;
+  if (isParityGroup(chain)) return isGroupDown(mdt, chain, found->second);
   for (uint32_t i = 0; i < found->second.serving; ++i)
     if (found->second.members[i]->in(mdt).active) return false;
   return !isLost(mdt, found->second);
@@ -150,6 +152,7 @@ ReplicaTable::Serving ReplicaTable::serving(ChainId chain) const {
 }
 
 std::vector<CopyPlace> ReplicaTable::servingCopies(uint16_t mdt, ChainId chain) const {
+  if (isParityGroup(chain)) return servingHolders(mdt, chain);
   const Serving members =
       isReplicated(chain) ? serving(chain) : Serving{.count = 1, .osts = {chain.value}};
   std::vector<CopyPlace> copies;
@@ -178,6 +181,7 @@ std::optional<std::chrono::milliseconds> ReplicaTable::choose(Request& request, 
   if (found == chains_.end()) return kRowWait;
   request.replica.route = &found->second.route;
   request.replica.routedAt = now;
+  if (isParityGroup(request.chain)) return chooseHolder(request, found->second);
   return request.op == BulkOp::kRead ? chooseReader(request, found->second, now)
                                      : chooseHead(request, found->second, now);
 }
@@ -278,6 +282,7 @@ uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members c
 ReplicaTable::Alternative ReplicaTable::alternative(const Request& request) const {
   const auto lock = mutex_.share();
   const Chain& chain = chains_.at(request.chain.value);
+  if (isParityGroup(request.chain)) return otherFragments(request, chain);
   Members others = readable(request.mdt, chain);
   const bool sameEpoch = request.replica.membersEpoch == chain.route.head().epoch;
   const Members tried = sameEpoch ? request.replica.tried : 0;
@@ -292,6 +297,10 @@ ReplicaTable::Alternative ReplicaTable::alternative(const Request& request) cons
 }
 
 bool ReplicaTable::leave(Request& request, ReadMove reason, TimePoint now) {
+  if (isParityGroup(request.chain)) {
+    failFragment(request, reason, now);
+    return false;
+  }
   ReplicaState& state = request.replica;
   state.tried |= memberBit(state.position);
   if (reason == ReadMove::kError || reason == ReadMove::kChecksum)

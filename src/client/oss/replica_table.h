@@ -1,5 +1,6 @@
 // The client's copy of the chain table, and the choice of a member for each request of a replicated
-// chain. No I/O. Any thread; the mutex is the last in the lock order.
+// chain or a parity group (group_routes.cc). No I/O.
+// Any thread; the mutex is the last in the lock order.
 // Design: docs/design/data-path.md, "Replicated objects".
 #pragma once
 
@@ -57,7 +58,7 @@ class ReplicaTable {
   void setMap(const ClusterMap& map);
 
   // Sets request.ost and request.replica. If the request cannot be sent now, returns how long it
-  // has to wait.
+  // has to wait. A request for a fragment without a serving member gets ReplicaState::failure.
   std::optional<std::chrono::milliseconds> choose(Request& request, TimePoint now);
 
   // ---- for a read that has a member ----
@@ -72,7 +73,13 @@ class ReplicaTable {
   // For the late reply to a read that has left.
   void noteLatency(uint32_t ost, std::chrono::nanoseconds latency);
 
-  // No serving member is active in that MDT's map.
+  // ---- parity groups ----
+  // Sets a bit in `probes` for each suspect fragment that the caller is to probe now.
+  GroupState groupState(uint16_t mdt, ChainId group, uint32_t& probes);
+  // The request's member is active, and still serves its fragment.
+  bool servesFragment(const Request& request) const;
+
+  // No serving member is active in that MDT's map. For a group: fewer than K fragments have one.
   bool isDown(uint16_t mdt, ChainId chain) const;
   // All members were declared lost.
   bool isLost(uint16_t mdt, ChainId chain) const;
@@ -82,7 +89,7 @@ class ReplicaTable {
     uint32_t count = 0;
     std::array<uint32_t, kChainMembersMax> osts{};
   };
-  Serving serving(ChainId chain) const;
+  Serving serving(ChainId chain) const;  // a parity group has no copies
   std::vector<CopyPlace> servingCopies(uint16_t mdt, ChainId chain) const;  // of any chain
 
   // From this client to any OST, also one with single copies.
@@ -102,10 +109,16 @@ class ReplicaTable {
     OstHealth health;
     OstView in(uint16_t mdt) const { return mdt < views.size() ? views[mdt] : OstView{}; }
   };
+  struct Holder {
+    Ost* ost = nullptr;
+    uint8_t fragment = 0;
+    bool serves = false, hasData = false;
+  };
   struct Chain {
     ChainRoute route;
     std::vector<Ost*> members;  // the serving ones first, beginning with the head
     uint32_t serving = 0;
+    std::vector<Holder> holders;  // only of a parity group, whose `serving` is 0
   };
   using Members = uint8_t;  // one bit for each position in Chain::members
 
@@ -119,6 +132,15 @@ class ReplicaTable {
   std::optional<std::chrono::milliseconds> chooseReader(Request& request, Chain& chain,
                                                         TimePoint now);
   uint8_t best(const Request& request, const Chain& chain, Members candidates, TimePoint now) const;
+
+  void takeGroupRow(const ChainRow& row);
+  static FragmentState stateOf(uint16_t mdt, const Holder& holder);
+  static bool isGroupDown(uint16_t mdt, ChainId group, const Chain& chain);
+  std::vector<CopyPlace> servingHolders(uint16_t mdt, ChainId group) const;
+  static std::optional<std::chrono::milliseconds> chooseHolder(Request& request,
+                                                               const Chain& chain);
+  static Alternative otherFragments(const Request& request, const Chain& chain);
+  static void failFragment(Request& request, ReadMove reason, TimePoint now);
 
   const std::string node_, rack_;
   const uint64_t salt_;  // clients on different nodes choose differently among equal members

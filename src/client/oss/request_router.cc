@@ -258,7 +258,7 @@ bool RequestRouter::isDown(uint16_t mdt, ChainId chain) const {
 }
 
 bool RequestRouter::isLost(const Request& request) const {
-  if (!anyLost()) return false;
+  if (!anyLost() || request.isTimer) return false;
   if (isReplicated(request.chain)) return replicas_.isLost(request.mdt, request.chain);
   const auto lock = endpointsMutex_.share();
   return lost_.contains({request.mdt, request.chain.value});
@@ -297,6 +297,19 @@ void RequestRouter::completeSoon(DataOperation* operation, int error) {
   if (operation->changeDone) ++changes_;
   operation->error.store(error, std::memory_order_release);
   anyWorker(0).complete(operation);
+}
+
+// It does not count against kOperationsMax, because its callers rely on it to complete.
+void RequestRouter::after(std::chrono::milliseconds delay, DataClient::Completion done,
+                          Unwanted unwanted) {
+  operations_.fetch_add(1, std::memory_order_relaxed);
+  Request* request = pool_.take();
+  request->isTimer = true;
+  request->operation = new DataOperation;
+  request->operation->done = std::move(done);
+  request->operation->unwanted = std::move(unwanted);
+  request->operation->requestsLeft.store(1, std::memory_order_release);
+  anyWorker(newRequestId()).park(request, delay);
 }
 
 void RequestRouter::route(Request* request) {

@@ -69,6 +69,8 @@ class RequestRouter {
   void fence(const std::vector<ObjectRef>& objects, std::function<void()> done);
   // Completes an operation that needs no server, on a worker thread.
   void completeSoon(DataOperation* operation, int error);
+  // See FragmentSource::after().
+  void after(std::chrono::milliseconds delay, DataClient::Completion done, Unwanted unwanted);
 
   // Requests of unwanted operations that were never sent end with EINTR.
   void withdraw();

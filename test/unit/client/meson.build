@@ -3,6 +3,7 @@ test('data_client',
     'oss/test_data_client.cc', 'oss/test_data_client_faults.cc', 'oss/test_data_client_oss.cc',
     'oss/test_shared_connections.cc', 'oss/test_replicated_chains.cc', 'oss/test_links.cc', 'oss/test_keys.cc', 'oss/test_chain_demand.cc',
     'oss/test_connection_parts.cc', 'oss/test_secure_socket.cc', 'oss/test_port_choice.cc', 'fakes/fake_oss.cc',
+    'oss/test_encoded_objects.cc', 'oss/test_group_routes.cc',
     include_directories: include_directories('../..'), dependencies: [client_data_dep, oss_core, catch2],
     override_options: test_options),
   suite: ['unit', 'memory', 'threads', 'epoll'], timeout: 300)

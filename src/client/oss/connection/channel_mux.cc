@@ -490,7 +490,7 @@ void ChannelMux::denyQueued(ChannelState& channel) {
   takeOut(channel, channel.queue, denied, [=](const Request& request) {
     if (request.isFence()) return false;
     return request.op != BulkOp::kRead || request.replica.route == nullptr ||
-           request.started < triedOthersIfBefore;
+           isParityGroup(request.chain) || request.started < triedOthersIfBefore;
   });
   lock.unlock();
   fail(std::move(denied), EACCES);

@@ -10,6 +10,14 @@ constexpr std::chrono::milliseconds kWatchInterval{20};
 // The watch goes on for this long without requests, so that not every request wakes the worker.
 constexpr std::chrono::milliseconds kWatchLinger{200};
 
+// For a whole object, if its other fragments promise no faster result. It doubles with each
+// attempt.
+constexpr std::chrono::seconds kLastFragmentTimeout{2};
+constexpr uint32_t kLastFragmentDoublingsMax = 4;
+// For a caller that names a fragment: the time for a reconnection, for a channel without progress,
+// and for one request. Only the last applies to a sync, which may have much to write.
+constexpr std::chrono::seconds kFragmentGrace{1}, kFragmentSilenceMax{15}, kFragmentRequestMax{300};
+
 // A read doubles its timeout each time it runs out, so that it finishes even if all members are
 // slow. The first few timeouts stay within kReadTimeoutMost. A new epoch starts over.
 std::chrono::nanoseconds timeoutOfRead(const Request& request) {
@@ -34,7 +42,8 @@ bool isMisrouted(const Request& request, ChainHead head) {
 
 bool stampEpoch(Request& request) {
   const ChainHead head = request.replica.route->head();
-  if (request.op != BulkOp::kRead && isMisrouted(request, head)) return false;
+  const bool needsHead = request.op != BulkOp::kRead && !isParityGroup(request.chain);
+  if (needsHead && isMisrouted(request, head)) return false;
   request.replica.epoch = head.epoch;
   return true;
 }
@@ -65,14 +74,40 @@ bool ReplicaWatch::isSlow(const Request& request) {
   if (stalled < timeout) return false;
 
   const auto alternative = replicas_.alternative(request);
-  if (alternative == ReplicaTable::Alternative::kNone) return false;
+  const bool isFragment = isParityGroup(request.chain);
+  if (alternative == ReplicaTable::Alternative::kNone && !isFragment) return false;
   if (!receivedAt_) receivedAt_ = fetchReceivedAt_(now_);
   const bool receiving = now_ - *receivedAt_ < timeout;
   if (receiving && &request == reading_) return false;
+  if (isFragment) {
+    const uint32_t attempt = request.operation->attempt.value_or(0);
+    if (attempt > 0 || request.op != BulkOp::kRead ||
+        alternative != ReplicaTable::Alternative::kHealthy)
+      return stalled >= kLastFragmentTimeout * (1U << std::min(attempt, kLastFragmentDoublingsMax));
+  }
   // The OST or the connection is busy with other replies, or no other member looks better.
   const bool waitsLonger = receiving || now_ - request.replica.health->succeededAt() < timeout ||
                            alternative == ReplicaTable::Alternative::kDoubtful;
   return !waitsLonger || stalled >= longTimeout;
+}
+
+std::optional<ReadMove> ReplicaWatch::whyFragmentFails(const Request& request, bool awaitsMds) {
+  const ChannelState& channel = *request.channel;
+  const TimePoint routedAt = request.replica.routedAt;
+  const bool isBroken =
+      routedAt <= channel.progress.failedAt && channel.phase != ChannelPhase::kOpen;
+  if (request.operation->attempt) {
+    if (isBroken) return ReadMove::kConnection;
+    return !awaitsMds && isSlow(request) ? std::optional(ReadMove::kSlow) : std::nullopt;
+  }
+  if (awaitsMds) return std::nullopt;
+  if (now_ - routedAt >= kFragmentRequestMax) return ReadMove::kSlow;
+  const auto stalled = now_ - std::max(routedAt, channel.progress.at);
+  if (stalled < kFragmentGrace) return std::nullopt;
+  if (isBroken) return ReadMove::kConnection;
+  if (!replicas_.servesFragment(request)) return ReadMove::kRefused;
+  if (request.op != BulkOp::kSync && stalled >= kFragmentSilenceMax) return ReadMove::kSlow;
+  return std::nullopt;
 }
 
 void ReplicaWatch::check(ChannelState& channel, const Leave& leave) {
@@ -89,7 +124,11 @@ void ReplicaWatch::check(ChannelState& channel, const Leave& leave) {
       if (request.replica.route == nullptr) continue;
       lastSeen_ = now_;
       const bool awaitsMds = !inFlight && channel.grants.isFetching();
-      if (request.op != BulkOp::kRead) {
+      if (isParityGroup(request.chain)) {
+        const auto reason = whyFragmentFails(request, awaitsMds);
+        progress.overdue |= reason == ReadMove::kSlow;
+        if (reason && (wasOverdue || reason != ReadMove::kSlow)) leave(request, inFlight, reason);
+      } else if (request.op != BulkOp::kRead) {
         if (isMisrouted(request, request.replica.route->head())) leave(request, inFlight, {});
       } else if (request.replica.routedAt <= progress.failedAt &&
                  channel.phase != ChannelPhase::kOpen) {

@@ -1,6 +1,7 @@
 // Finds the requests of replicated chains that should leave a connection for another member: reads
-// whose member is slow or unreachable, and other requests whose chain has a new head. It works in
-// rounds, and has no clock and no socket. One thread uses it.
+// whose member is slow or unreachable, and other requests whose chain has a new head. It also finds
+// the requests for fragments that fail because their member does not answer. It works in rounds,
+// and has no clock and no socket. One thread uses it.
 #pragma once
 
 #include <functional>
@@ -28,7 +29,8 @@ class ReplicaWatch {
   void makeDue() { nextRound_ = {}; }
 
   // Calls `leave` for each request that should move. It may take the request out of the channel.
-  // Only reads have a reason. The caller holds the mutex that guards the channel.
+  // Only reads and requests for fragments have a reason.
+  // The caller holds the mutex that guards the channel.
   using Leave = std::function<void(Request&, bool inFlight, std::optional<ReadMove> reason)>;
   void check(ChannelState& channel, const Leave& leave);
   // After a round: no further one is needed until a new request of a replicated chain arrives.
@@ -36,6 +38,7 @@ class ReplicaWatch {
 
  private:
   bool isSlow(const Request& request);
+  std::optional<ReadMove> whyFragmentFails(const Request& request, bool awaitsMds);
 
   const ReplicaTable& replicas_;
   const std::function<TimePoint(TimePoint)> fetchReceivedAt_;

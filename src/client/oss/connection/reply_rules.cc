@@ -60,6 +60,7 @@ void ReplyRules::takeResults(Request& request, const ReplyHead& reply) {
 }
 
 ReplyOutcome ReplyRules::afterRead(Request& request, const ReplyHead& reply) {
+  if (isParityGroup(request.chain)) return afterFragmentRead(request, reply);
   const bool replicated = request.replica.route != nullptr;
   if (auto wrong = verifyRead(request, reply); !wrong.empty()) {
     const bool again = ++request.badSums < kBadReadsMax;
@@ -85,6 +86,23 @@ ReplyOutcome ReplyRules::afterRead(Request& request, const ReplyHead& reply) {
   }
   zeroWhatIsMissing(request, reply);
   return {};
+}
+
+// A fragment has an exact length, so missing bytes are never zeros.
+ReplyOutcome ReplyRules::afterFragmentRead(Request& request, const ReplyHead& reply) {
+  for (size_t i = 0; i < request.slices.size(); ++i) {
+    const BulkExtent& extent = reply.extents[i];
+    if ((extent.flags & kExtentMissing) != 0 || extent.lengthBytes != request.slices[i].lengthBytes)
+      return {.error = EIO};
+  }
+  const std::string wrong = verifyRead(request, reply);
+  if (wrong.empty()) return {};
+  // The member repairs the block when it verifies it.
+  for (Slice& slice : request.slices) slice.flags |= kExtentVerify;
+  const bool again = ++request.badSums < kBadReadsMax;
+  spdlog::warn("{}: read of {}; {}", name_.of(*request.channel), wrong,
+               again ? "corrupted in transit or on disk, retrying" : "the fragment is unreadable");
+  return {.error = EIO, .again = again};
 }
 
 // Every replica would deny the request as well, and the OST is not at fault.
@@ -132,6 +150,7 @@ ReplyOutcome ReplyRules::afterRefusal(Request& request, const BulkHeader& header
 // Returns nothing if the status means the same as for a single copy.
 std::optional<ReplyOutcome> ReplyRules::refusedByMember(Request& request,
                                                         const BulkHeader& header) {
+  if (isParityGroup(request.chain)) return refusedByHolder(request, header);
   const bool notReady =
       header.status == BulkStatus::kStaleChain || header.status == BulkStatus::kRetry;
   if (request.op == BulkOp::kRead) {
@@ -146,6 +165,26 @@ std::optional<ReplyOutcome> ReplyRules::refusedByMember(Request& request,
   if (route.head().epoch != request.replica.epoch) return ReplyOutcome{.again = true};
   if (request.isChange()) route.pause(request.replica.epoch, request.answeredAt);
   return ReplyOutcome{.again = true, .delay = retryDelay(request.refusals++)};
+}
+
+std::optional<ReplyOutcome> ReplyRules::refusedByHolder(Request& request,
+                                                        const BulkHeader& header) {
+  constexpr std::chrono::seconds kRefusedForMax{10};
+  const ReplicaState& state = request.replica;
+  const TimePoint now = request.answeredAt;
+  if (header.status == BulkStatus::kIoError && request.op == BulkOp::kRead) {
+    // The damage concerns one fragment. The OST has answered, so other reads need not avoid it.
+    state.health->succeeded(state.routedAt, now, now - request.sentAt, request.there.disk);
+    return ReplyOutcome{.error = EIO};
+  }
+  if (header.status != BulkStatus::kStaleChain && header.status != BulkStatus::kRetry)
+    return std::nullopt;
+  if (state.route->head().epoch != state.epoch) return ReplyOutcome{.again = true};
+  // The member or this client may be about to get a newer row.
+  if (!request.operation->attempt && now - request.started < kRefusedForMax)
+    return ReplyOutcome{.again = true, .delay = retryDelay(request.refusals++)};
+  replicas_.leave(request, ReadMove::kRefused, now);
+  return ReplyOutcome{.error = EHOSTDOWN};
 }
 
 ReplyOutcome ReplyRules::moveRead(Request& request, ReadMove reason, int error) {

@@ -42,6 +42,8 @@ class ReplyRules {
 
  private:
   std::optional<ReplyOutcome> refusedByMember(Request& request, const BulkHeader& header);
+  ReplyOutcome afterFragmentRead(Request& request, const ReplyHead& reply);
+  std::optional<ReplyOutcome> refusedByHolder(Request& request, const BulkHeader& header);
   ReplyOutcome moveRead(Request& request, ReadMove reason, int error);
 
   ReplicaTable& replicas_;
