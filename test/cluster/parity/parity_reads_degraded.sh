@@ -68,7 +68,7 @@ check_reads blocks file --seed "$seed" --threads "$threads" --reads $reads
 within "fetched" "$(counter "$mnt" bytes.fetched)" $((threads * reads * 65536)) 10 300
 (($(counter "$mnt" parity_decoded_bytes) > 0)) || fail "the client has decoded nothing"
 peak_kib=$(awk '$1 == "VmHWM:" { print $2 }' "/proc/$(minicluster pid client0)/status")
-[[ $build == *san ]] || ((peak_kib < 512 << 10)) || fail "the client has used $peak_kib KiB"
+[ -n "${TRAINFS_SANITIZER:-}" ] || ((peak_kib < 512 << 10)) || fail "the client has used $peak_kib KiB"
 thaw
 await_healthy
 

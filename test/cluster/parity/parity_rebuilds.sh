@@ -14,7 +14,6 @@ mapfile -t names < <(seq -f 'file%g' "$(by_form 4 12)")
 put_encoded 16M "${names[@]}"
 save_fragments
 keeps_rack_rule
-fails_with "rack" "$tfs" migrate --parity 6+3 "$mnt/file1"
 
 read_bytes=trainfs_ost_parity_rebuild_read_bytes_total written_bytes=trainfs_ost_parity_rebuild_written_bytes_total
 fullest_ost() { all_fragments | sed 's,.*/ost\([0-9]*\)/objects/.*,\1,' | sort | uniq -c | sort -n | awk 'END { print $2 }'; }
@@ -115,3 +114,9 @@ inode=$(printf %016x "$(stat -c %i "$mnt/file1")")
 rm "$mnt/file1" "$WORK/model/file1"
 expect_soon "" find "$cluster"/ost*/objects -name "$inode*"
 all_reads_back
+
+echo "-- ten nodes in three racks are too few for 6+3"
+minicluster add >/dev/null
+names_the_racks() { grep -q "that needs 3 racks of 4 nodes" <("$tfs" migrate --parity 6+3 "$mnt/file2" 2>&1); }
+until_true 60 names_the_racks
+expect 4+2 code_of file2
