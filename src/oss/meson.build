@@ -26,10 +26,14 @@ oss_chain_lib = static_library('oss_chain',
   'chain/head.cc', 'chain/head_reconcile.cc', 'chain/head_resync.cc', 'chain/head_settle.cc', 'chain/marks.cc',
   'chain/member.cc', 'chain/replicas.cc', 'chain/head_vote.cc', 'chain/head_clone.cc',
   include_directories: includes, dependencies: base)
+oss_parity_lib = static_library('oss_parity',
+  'parity/checksum_table.cc', 'parity/fragment_rebuild.cc', 'parity/fragment_repair.cc', 'parity/fragment_sources.cc',
+  'parity/group_member.cc', 'parity/groups.cc', 'parity/groups_upkeep.cc',
+  include_directories: includes, dependencies: [base, parity])
 oss_peer_lib = static_library('oss_peer',
   'peer/peer_client.cc', 'peer/peer_frame.cc', 'peer/peer_link.cc', 'peer/peer_reader.cc', 'peer/peer_server.cc',
   include_directories: includes, dependencies: [base, auth])
-oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_peer_lib], include_directories: includes,
+oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_parity_lib, oss_peer_lib], include_directories: includes,
   dependencies: [base, auth, parity, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
 oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',

@@ -55,7 +55,14 @@ void fillChains(MetricsPage& page, const Ost& ost) {
   counter("trainfs_ost_resyncs_continued_total",
           "Times that a worker of this OST continued an interrupted resync of another OST.",
           counts.resyncsContinued);
-  counter("trainfs_ost_repaired_blocks_total", "Corrupt blocks rewritten from another copy.",
+  counter("trainfs_ost_parity_rebuild_read_bytes_total",
+          "Data read from other OSTs to rebuild fragments of erasure-coded files.",
+          counts.parityRebuildReadBytes);
+  counter("trainfs_ost_parity_rebuild_written_bytes_total",
+          "Data written to rebuild fragments of erasure-coded files.",
+          counts.parityRebuildWrittenBytes);
+  counter("trainfs_ost_repaired_blocks_total",
+          "Corrupt blocks rewritten from another copy or from parity.",
           counts.repairedBlocks);
   counter("trainfs_ost_repair_failures_total",
           "Attempts to repair a corrupt block that found no good copy.", counts.unrepairedBlocks);

@@ -5,6 +5,7 @@
 #include "oss/peer/peer_frame.h"
 #include "target.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/fragments.h"
 
 using namespace trainfs;
 using namespace trainfs::oss;
@@ -23,18 +24,26 @@ std::vector<std::string> fuzz::seeds() {
   const std::vector<std::byte> data(10);
   const ObjectId object{InodeId{5}, 1, 0, 2};
   const CursorWords cursor = wordsOf({.ost = 3, .epoch = 7, .share = {1, 2}, .upTo = object});
-  return {asText(encodePeerRequest(1, {.op = PeerOp::kWrite,
-                                       .hops = 1,
-                                       .object = object,
-                                       .offsetBytes = kBlockBytes - 5,
-                                       .lengthBytes = data.size(),
-                                       .words = sums,
-                                       .data = data})),
-          asText(encodePeerRequest(2, {.op = PeerOp::kList, .words = list})),
-          asText(encodePeerRequest(3, {.op = PeerOp::kFinish, .object = object, .mtime = {7, 8}})),
-          asText(encodePeerRequest(5, {.op = PeerOp::kClone, .object = object, .words = sums})),
-          asText(encodePeerRequest(6, {.op = PeerOp::kStoreCursor, .epoch = 7, .words = cursor})),
-          asText(encodePeerReply(4, {.flags = kPeerExists, .sizeBytes = 9, .words = sums}))};
+  const ChainId group = parityGroup({.data = 4, .parity = 2}, 1);
+  const std::vector<uint64_t> share{0, 2};
+  return {
+      asText(encodePeerRequest(1, {.op = PeerOp::kWrite,
+                                   .hops = 1,
+                                   .object = object,
+                                   .offsetBytes = kBlockBytes - 5,
+                                   .lengthBytes = data.size(),
+                                   .words = sums,
+                                   .data = data})),
+      asText(encodePeerRequest(2, {.op = PeerOp::kList, .words = list})),
+      asText(encodePeerRequest(3, {.op = PeerOp::kFinish, .object = object, .mtime = {7, 8}})),
+      asText(encodePeerRequest(5, {.op = PeerOp::kClone, .object = object, .words = sums})),
+      asText(encodePeerRequest(6, {.op = PeerOp::kStoreCursor, .epoch = 7, .words = cursor})),
+      asText(encodePeerRequest(7, {.op = PeerOp::kListFragments, .chain = group, .words = share})),
+      asText(encodePeerRequest(8, {.op = PeerOp::kFetchFragment,
+                                   .chain = group,
+                                   .object = fragmentId(object, 5),
+                                   .lengthBytes = 3})),
+      asText(encodePeerReply(4, {.flags = kPeerExists, .sizeBytes = 9, .words = sums}))};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -63,6 +72,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (request.op == PeerOp::kWrite)
     require(blockPieces(request.offsetBytes, payload.size()) == words.size());
   if (request.op == PeerOp::kClone) require(words.size() == 2);
+  require(concernsFragments(request.op) == isParityGroup(request.chain));
+  if (request.op == PeerOp::kListFragments) require(words.size() == 2 && words[0] < words[1]);
+  if (request.op == PeerOp::kFetchFragment)
+    require(request.lengthBytes >> kFragmentWindowBlocks == 0);
+  if (!mayRepeat(request.op)) require(!fragmentOf(request.object));
   if (concernsCursor(request.op)) {
     const auto cursor = cursorOfWords(request.words.first(kCursorWords));
     require(cursor && decodeCursor(header.id, encodeCursor(header.id, *cursor)) == cursor);

@@ -237,6 +237,14 @@ bool ChainMarks::hasServedEarlier(ChainId chain, uint64_t chainVerifier) {
   return keys && keys->size() == 1 && !keys->front().ends_with(Writer().put(chainVerifier).take());
 }
 
+Task<Status> ChainMarks::change(ChainId chain, ObjectId object, std::vector<Mark> added,
+                                std::vector<Mark> erased) {
+  IndexChange keys{.object = object};
+  for (const Mark mark : added) keys.addKeys.push_back(markKey(mark, chain, object));
+  for (const Mark mark : erased) keys.eraseKeys.push_back(markKey(mark, chain, object));
+  co_return co_await commit(std::move(keys));
+}
+
 Task<Status> ChainMarks::erase(Mark mark, ChainId chain, std::span<const ObjectId> objects) {
   if (objects.empty()) co_return Done{};
   IndexChange change{.object = objects.front()};

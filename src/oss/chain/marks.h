@@ -21,7 +21,9 @@ namespace trainfs::oss {
 enum class Mark : uint8_t {
   kObject = 'b',  // it belongs to the chain
   kOpen = 'o',    // its replicas may differ
-  kOwed = 'w',    // an absent member may lack its last change, or its removal
+  kOwed = 'w',    // an absent member may lack its last change, or its removal. Of a fragment: a
+                  // rebuild or repair is changing it.
+  kSealed = 's',  // only of a fragment: it is complete and durable, and never changes
   kServed = 'v',  // of no object; see noteServed()
   kCursor = 'r',  // of no object; see storeCursor()
 };
@@ -48,11 +50,13 @@ class ChainMarks {
   Result<Page> list(Mark mark, ChainId chain, const ObjectId& after, WorkerShare share = {},
                     uint32_t afterEpoch = 0);
 
-  // All three are durable when they return. `mayWait`: see IndexChange.
+  // All four are durable when they return. `mayWait`: see IndexChange.
   Task<Status> open(ChainId chain, ObjectId object);
   Task<Status> settle(const ChainRow& row, ObjectId object, bool exists,
                       std::chrono::milliseconds mayWait);
   Task<Status> erase(Mark mark, ChainId chain, std::span<const ObjectId> objects);
+  Task<Status> change(ChainId chain, ObjectId object, std::vector<Mark> added,
+                      std::vector<Mark> erased);
 
   // Records that the OST serves the chain, with its present verifier and this one of the chain.
   Task<Status> noteServed(ChainId chain, uint64_t chainVerifier);

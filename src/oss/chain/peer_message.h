@@ -38,12 +38,24 @@ enum class PeerOp : uint8_t {
   // From feature level 12 on. They may be repeated. `words` start with a ResyncCursor.
   kHasCursor = 16,    // the reply has kPeerExists if the member has stored it
   kStoreCursor = 17,  // further words are an earlier cursor that the member keeps
+  // From feature level 18 on, in a parity group, which has no others. They change nothing.
+  kListFragments = 18,      // whole IDs of sealed fragments after `object`, as kList replies have
+                            // them, for worker words[0] of words[1]
+  kFragmentChecksums = 19,  // the size, and the content checksums of lengthBytes blocks from block
+                            // offsetBytes; no kPeerExists unless the fragment is sealed
+  kFetchFragment = 20,  // verified blocks from block offsetBytes; lengthBytes has a bit for each
 };
+inline constexpr uint64_t kFragmentChecksumsMax = 2048;
+inline constexpr uint64_t kFragmentWindowBlocks = 16;  // what kFetchFragment can choose from
+constexpr bool concernsFragments(PeerOp op) {
+  return op >= PeerOp::kListFragments && op <= PeerOp::kFetchFragment;
+}
 constexpr bool concernsCursor(PeerOp op) {
   return op == PeerOp::kHasCursor || op == PeerOp::kStoreCursor;
 }
 constexpr bool mayRepeat(PeerOp op) {
-  return (op >= PeerOp::kSync && op <= PeerOp::kProbe) || concernsCursor(op);
+  return (op >= PeerOp::kSync && op <= PeerOp::kProbe) || concernsCursor(op) ||
+         concernsFragments(op);
 }
 
 // In the replies to these, `value` is like `roomBytes`, but counts from spillReserveBytes().

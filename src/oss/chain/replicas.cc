@@ -27,6 +27,7 @@ void Replicas::refresh() {
   const uint64_t version = member_.board.version();
   if (std::exchange(version_, version) == version) return;
   for (auto& epoch : member_.board.epochs()) {
+    if (epoch->row.isGroup()) continue;
     Chain& chain = chains_[epoch->row.id];
     if (chain.epoch == epoch) continue;
     chain = {epoch, epoch->isHead() ? std::make_shared<Head>(member_, epoch) : nullptr};

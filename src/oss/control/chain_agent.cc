@@ -80,7 +80,7 @@ void ChainAgent::describe(rpc::OstRegistration::Builder registration) {
 void ChainAgent::fillStats(rpc::OstStats::Builder stats) {
   encodeScrub(scrubber_.status(), stats.initScrub());
   auto epochs = ost_.chains.epochs();
-  std::erase_if(epochs, [](const auto& epoch) { return !epoch->isHead() || !epoch->hasSyncing(); });
+  std::erase_if(epochs, [](const auto& epoch) { return !epoch->resyncs(); });
   auto resyncs = stats.initResyncs(epochs.size());
   for (size_t i = 0; i < epochs.size(); ++i) encodeResync(*epochs[i], resyncs[i]);
 }

@@ -16,6 +16,7 @@
 #include "trainfs/base/logging.h"
 #include "trainfs/base/space.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -105,8 +106,9 @@ using Wanted = std::vector<std::pair<size_t, ObjectId>>;
 Task<Found> statOn(DataWorker& worker, uint32_t ost, Wanted wanted, Chain chain) {
   Found found;
   for (auto& [place, object] : wanted) {
-    auto stat =
-        chain ? worker.replicas(ost).stat(chain->chain, object) : worker.store(ost).stat(object);
+    auto stat = fragmentOf(object) ? worker.groups(ost).describe(chain, object)
+                : chain            ? worker.replicas(ost).stat(chain->chain, object)
+                                   : worker.store(ost).stat(object);
     found.emplace_back(place, co_await stat);
     if (found.back().second.errnoOrZero() == EAGAIN) break;  // the whole call fails
   }
@@ -177,6 +179,7 @@ class OssControlServer final : public rpc::OssControl::Server {
         }
         out.setExists(figures->exists);
         out.setLost(figures->lost);
+        out.setUnsealed(figures->unsealed);
         out.setSizeBytes(figures->sizeBytes);
         out.setUsedBytes(figures->usedBytes);
         out.setMtimeSeconds(figures->mtime.seconds);

@@ -12,6 +12,7 @@
 #include "oss/store/index/index_keys.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -32,6 +33,10 @@ void ScrubPass::run() {
   }
   forEachObject(indexKey(record_.object),
                 [&](const ObjectId& object, bool hasRecord) { scrubObject(object, hasRecord); });
+  for (const ChainEpochPtr& epoch : ost_.chains.epochs()) {
+    if (!epoch->row.isGroup() || !epoch->serves()) continue;
+    for (const auto& worker : workers_) restoreMissingFragments(epoch->row.id, *worker);
+  }
   if (uncompared_ > 0)
     spdlog::warn(
         "{}: scrub: {} objects match their checksums, but could not be compared with "
@@ -70,7 +75,12 @@ void ScrubPass::scrubObject(const ObjectId& object, bool hasRecord) {
   Finding finding = verifyData(object, nextBlock);
   if (finding == Finding::kFine || finding == Finding::kRepaired)
     finding = std::max(finding, compareCopies(object));
+  count(object, finding);
+  nextBlock = ScrubRecord::kObjectDone;
+  owner_.progress(record_);
+}
 
+void ScrubPass::count(const ObjectId& object, Finding finding) {
   ScrubStatus& status = record_.status;
   if (finding == Finding::kRepaired) ++status.repaired;
   if (finding == Finding::kCorrupt) {
@@ -79,8 +89,37 @@ void ScrubPass::scrubObject(const ObjectId& object, bool hasRecord) {
       status.corruptObjects.push_back(object);
   }
   status.objectsTotal = std::max(status.objectsTotal, ++status.objectsDone);
-  nextBlock = ScrubRecord::kObjectDone;
-  owner_.progress(record_);
+}
+
+// A fragment that has left no trace on this OST shows only in the lists of the other members.
+void ScrubPass::restoreMissingFragments(ChainId group, WorkerThread& worker) {
+  auto deadline = Clock::now() + kRetryTimeout;
+  for (std::optional<ObjectId> after = ObjectId{}; after;) {
+    awaitLease();
+    const auto page = worker.call<Result<ChainMarks::Page>>(
+        stop_, [group, from = *after, index = ost_.target.index](DataWorker& own) {
+          return own.groups(*own.findOst(index)).findMissing(group, from);
+        });
+    if (stop_.stop_requested()) throw Stopped{};
+    if (!*page) {
+      if (!awaitRetry(group, deadline)) return;
+      continue;
+    }
+    for (const ObjectId& fragment : (*page)->objects) {
+      const ScrubStep step = call(fragment, [group, fragment](DataWorker& own, uint32_t ost) {
+        return scrubMissingFragment(own, ost, group, fragment);
+      });
+      if (step.foundCorrupt)
+        count(fragment, step.error == 0 ? Finding::kRepaired : Finding::kCorrupt);
+      if (step.error != 0)
+        spdlog::warn("{}: scrub: cannot rebuild the missing fragment {}: {}; check `tfs health`",
+                     ost_.name, objectIdHex(fragment), std::strerror(step.error));
+      pace(kStepBytesLeast);
+    }
+    after = (*page)->last;
+    deadline = Clock::now() + kRetryTimeout;
+    pace(kStepBytesLeast);
+  }
 }
 
 ScrubPass::Finding ScrubPass::verifyData(const ObjectId& object, uint64_t& nextBlock) {
@@ -159,6 +198,7 @@ ScrubPass::Finding ScrubPass::compareCopies(const ObjectId& object) {
         awaitChain(*step.chain, step.epoch->serving, step.epoch->row.epoch + 1, deadline);
       return Finding::kRepaired;
     }
+    if (step.error != 0 && fragmentOf(object)) ++uncompared_;
     if (step.error == 0 || !step.epoch || !step.epoch->isHead()) return Finding::kFine;
     // After EIO, the scrubber of the member that failed repairs or reports its replica.
     if (step.error == EIO || !awaitRetry(step.chain, deadline)) {

@@ -48,6 +48,9 @@ class ScrubPass {
   ScrubStep verifyPiece(const ObjectId& object, uint64_t block);
   Finding compareCopies(const ObjectId& object);
 
+  void count(const ObjectId& object, Finding finding);
+  void restoreMissingFragments(ChainId group, WorkerThread& worker);
+
   ScrubStep call(const ObjectId& object, Step step);
   bool awaitChain(ChainId chain, uint32_t servingLeast, uint32_t epochLeast,
                   Clock::time_point& deadline);

@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <span>
+#include <utility>
+#include <vector>
 
 #include "oss/chain/replicas.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -38,8 +41,18 @@ struct ScrubRepair {
     co_return true;
   }
 
+  Task<int> fromFragments(FileRange range) {
+    Groups& groups = worker.groups(ost);
+    step.chain = groups.groupOfSealed(object);
+    if (!step.chain) co_return EAGAIN;
+    std::vector<BlockRange> blocks;
+    blocks.push_back({.first = range.offsetBytes / kBlockBytes, .end = blocksOf(range.endBytes())});
+    co_return (co_await groups.repair(*step.chain, object, std::move(blocks))).errnoOrZero();
+  }
+
   Task<int> fromPeers(FileRange range) {
     if (!co_await worker.store(ost).disk().isReadable()) co_return EAGAIN;
+    if (fragmentOf(object)) co_return co_await fromFragments(range);
     Replicas& replicas = worker.replicas(ost);
     step.chain = replicas.chainOf(object);
     if (!step.chain) co_return worker.ost(ost).leases[0].holds() ? EIO : EAGAIN;
@@ -73,6 +86,12 @@ struct ScrubRepair {
   }
 };
 
+ScrubStep stepOfRepair(ChainId group, const Result<bool>& changed) {
+  return {.error = changed.errnoOrZero(),
+          .chain = group,
+          .foundCorrupt = changed ? *changed : changed.error() == Errno(EIO)};
+}
+
 }  // namespace
 
 ChainEpochPtr chainEpochOf(const Ost& ost, ChainId chain) {
@@ -84,6 +103,8 @@ ChainEpochPtr chainEpochOf(const Ost& ost, ChainId chain) {
 Task<ScrubStep> scrubPiece(DataWorker& worker, uint32_t ost, ObjectId object, uint64_t block,
                            std::shared_ptr<ScrubBuffer> buffer) {
   ScrubStep step;
+  step.absent = block == 0 && fragmentOf(object) && !worker.groups(ost).groupOfSealed(object);
+  if (step.absent) co_return step;
   ScrubRepair repair{worker, ost, object, buffer->bytes, step};
   const auto found = co_await worker.store(ost).checksums(object, {block, block});
   step.error = found.errnoOrZero();
@@ -111,6 +132,11 @@ Task<ScrubStep> scrubPiece(DataWorker& worker, uint32_t ost, ObjectId object, ui
 }
 
 Task<ScrubStep> scrubCopies(DataWorker& worker, uint32_t ost, ObjectId object) {
+  if (fragmentOf(object)) {
+    const auto group = worker.groups(ost).groupOfSealed(object);
+    if (!group) co_return ScrubStep{};
+    co_return stepOfRepair(*group, co_await worker.groups(ost).compare(*group, object));
+  }
   Replicas& replicas = worker.replicas(ost);
   ScrubStep step{.chain = replicas.chainOf(object)};
   if (!step.chain) co_return step;
@@ -121,6 +147,12 @@ Task<ScrubStep> scrubCopies(DataWorker& worker, uint32_t ost, ObjectId object) {
   step.foundCorrupt = *comparison != Head::Comparison::kEqual;
   if (*comparison == Head::Comparison::kUndecided) step.error = EIO;
   co_return step;
+}
+
+Task<ScrubStep> scrubMissingFragment(DataWorker& worker, uint32_t ost, ChainId group,
+                                     ObjectId fragment) {
+  auto repairing = worker.groups(ost).repair(group, fragment, {});
+  co_return stepOfRepair(group, co_await repairing);
 }
 
 }  // namespace trainfs::oss

@@ -24,7 +24,7 @@ struct ScrubStep {
   bool resigned = false;  // the OST has left the chain, so that a resync replaces the replica
 
   // Only from scrubPiece():
-  bool absent = false;     // deleted, or a lost placeholder
+  bool absent = false;     // deleted, a lost placeholder, or an unsealed fragment
   uint64_t bytes = 0;      // read
   uint64_t nextBlock = 0;  // where the next piece begins
   uint64_t endBlock = 0;   // of the object; 0 if that is unknown
@@ -42,7 +42,11 @@ Task<ScrubStep> scrubPiece(DataWorker& worker, uint32_t ost, ObjectId object, ui
                            std::shared_ptr<ScrubBuffer> buffer);
 
 // Compares the replicas of the object; does nothing for a single copy. ESTALE if this OST is not
-// the head.
+// the head. A fragment is compared with the others of its object.
 Task<ScrubStep> scrubCopies(DataWorker& worker, uint32_t ost, ObjectId object);
+
+// Rebuilds a fragment that Groups::findMissing() has returned.
+Task<ScrubStep> scrubMissingFragment(DataWorker& worker, uint32_t ost, ChainId group,
+                                     ObjectId fragment);
 
 }  // namespace trainfs::oss

@@ -9,6 +9,7 @@
 #include "oss/disk/threaded_disk_queue.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -51,22 +52,23 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
       stores_.back()->setDisk(
           std::make_unique<ThreadedDiskQueue>(reactor_, *ost, osts.size() == 1));
     lenders_.emplace_back(*this, lenders_.size());
-    replicas_.push_back(std::make_unique<Replicas>(
-        MemberContext{.reactor = reactor_,
-                      .store = *stores_.back(),
-                      .index = *ost->index,
-                      .board = ost->chains,
-                      .lease = ost->leases[0],
-                      .links = peerClient_,
-                      .space = [&gauge = ost->space] { return gauge.measure(); },
-                      .name = ost->name,
-                      .share = {config.number, config.count},
-                      .limits = config.chainLimits,
-                      .awaitsTrash = [&own = *ost] {
-                        return own.trash.shouldRetry({own.target.index},
-                                                     std::chrono::steady_clock::now());
-                      }}));
-    peerServer_.addOst(ost->target.index, *replicas_.back());
+    const MemberContext context{
+        .reactor = reactor_,
+        .store = *stores_.back(),
+        .index = *ost->index,
+        .board = ost->chains,
+        .lease = ost->leases[0],
+        .links = peerClient_,
+        .space = [&gauge = ost->space] { return gauge.measure(); },
+        .name = ost->name,
+        .share = {config.number, config.count},
+        .limits = config.chainLimits,
+        .awaitsTrash = [&own = *ost] {
+          return own.trash.shouldRetry({own.target.index}, std::chrono::steady_clock::now());
+        }};
+    replicas_.push_back(std::make_unique<Replicas>(context));
+    groups_.push_back(std::make_unique<Groups>(context));
+    peerServer_.addOst(ost->target.index, *replicas_.back(), *groups_.back());
   }
   if (config_.group) config_.group->join(*this);
 }
@@ -78,6 +80,7 @@ void DataWorker::followChains() {
       reactor_.post([this] {
         refreshPosted_ = false;
         for (auto& replicas : replicas_) replicas->refresh();
+        for (auto& groups : groups_) groups->refresh();
       });
     });
   }
@@ -134,8 +137,8 @@ Task<Reply> DataWorker::executeOwn(Request& request) {
     request.isHot = (first.flags & kExtentHot) != 0 && recentReads_.isHot(object, request.received);
   }
   Ost& target = ost(request.ost);
-  return perform(reactor_, store(request.ost), replicas(request.ost), target.space, target.trash,
-                 target.name, request);
+  return perform(reactor_, store(request.ost), replicas(request.ost), groups(request.ost),
+                 target.space, target.trash, target.name, request);
 }
 
 void DataWorker::run() {
@@ -174,6 +177,7 @@ void DataWorker::tick(std::chrono::steady_clock::time_point now) {
     if (!osts_[i]->disk.failed) stores_[i]->cleaner().tick();
   for (auto& lender : lenders_) lender.tick();
   for (auto& replicas : replicas_) replicas->tick();
+  for (auto& groups : groups_) groups->tick();
   peerClient_.tick();
   peerServer_.tick(*authenticator_.keyring());
   authenticator_.publish();
@@ -248,6 +252,10 @@ Task<> runChange(Task<Status> change, Permits& permits, Status& status) {
   permits.release();
 }
 
+Task<Status> refuseChange() {
+  co_return Errno(EINVAL);
+}
+
 Task<> recreateOne(ObjectStore& store, DataWorker::Cut former, Permits& permits, Status& first) {
   Status status = co_await store.markLost(former.object);
   if (status && former.sizeBytes == 0) status = co_await store.resetLost(former.object);
@@ -261,6 +269,7 @@ Task<Status> DataWorker::recreate(uint32_t ost, std::vector<Cut> objects) {
   Status status = Done{};
   Permits permits(reactor_, kChangingMax);
   for (auto& object : objects) {
+    if (fragmentOf(object.object)) continue;  // its group rebuilds it
     co_await permits.acquire();
     spawn(recreateOne(*stores_[ost], object, permits, status));
   }
@@ -274,6 +283,15 @@ Task<Status> DataWorker::changeReplicas(uint32_t ost, ChainRef chain, PeerReques
   co_return changed ? Status(Done{}) : Status(changed.error());
 }
 
+Task<Status> DataWorker::destroyOne(uint32_t ost, ObjectId object, std::optional<ChainRef> chain,
+                                    Admission admission) {
+  const bool isFragment = fragmentOf(object).has_value();
+  if (chain && isParityGroup(chain->chain) != isFragment) return refuseChange();
+  if (isFragment) return groups_[ost]->destroy(chain, object, admission);
+  if (!chain) return stores_[ost]->destroy(object);
+  return changeReplicas(ost, *chain, {.op = PeerOp::kDestroy, .object = object}, admission);
+}
+
 Task<Status> DataWorker::destroy(uint32_t ost, std::vector<ObjectId> objects,
                                  std::optional<ChainRef> chain, Admission admission) {
   Status status = Done{};
@@ -281,10 +299,7 @@ Task<Status> DataWorker::destroy(uint32_t ost, std::vector<ObjectId> objects,
   for (auto& object : objects) {
     if (chain && !status) break;  // the others would wait for the chain too
     co_await permits.acquire();
-    PeerRequest request{.op = PeerOp::kDestroy, .object = object};
-    spawn(runChange(
-        chain ? changeReplicas(ost, *chain, request, admission) : stores_[ost]->destroy(object),
-        permits, status));
+    spawn(runChange(destroyOne(ost, object, chain, admission), permits, status));
   }
   for (uint32_t i = 0; i < kChangingMax; ++i) co_await permits.acquire();
   co_return status;
@@ -295,8 +310,12 @@ Task<std::vector<Status>> DataWorker::truncate(uint32_t ost, std::vector<Cut> cu
   std::vector<Status> outcomes(cuts.size(), Done{});
   Permits permits(reactor_, kChangingMax);
   for (size_t i = 0; i < cuts.size(); ++i) {
-    co_await permits.acquire();
     auto [object, sizeBytes] = cuts[i];
+    if (fragmentOf(object) || (chain && isParityGroup(chain->chain))) {
+      outcomes[i] = Errno(EINVAL);
+      continue;
+    }
+    co_await permits.acquire();
     PeerRequest request{.op = PeerOp::kCut, .object = object, .offsetBytes = sizeBytes};
     spawn(runChange(chain ? changeReplicas(ost, *chain, request, admission)
                           : stores_[ost]->cut(object, sizeBytes, admission),
@@ -342,7 +361,8 @@ void DataWorker::shutDown() {
   leaveGroup();
   reactor_.runUntil([&] {
     return tasks_ == 0 && peerServer_.idle() && peerClient_.idle() &&
-           std::ranges::all_of(replicas_, [](auto& replicas) { return replicas->idle(); });
+           std::ranges::all_of(replicas_, [](auto& replicas) { return replicas->idle(); }) &&
+           std::ranges::all_of(groups_, [](auto& groups) { return groups->idle(); });
   });
   spawn(cleanStores());
   reactor_.runUntil([&] { return cleaned_; });

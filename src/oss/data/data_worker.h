@@ -28,6 +28,7 @@
 #include "oss/data/recent_reads.h"
 #include "oss/data/statistics.h"
 #include "oss/data/worker_group.h"
+#include "oss/parity/groups.h"
 #include "oss/peer/peer_client.h"
 #include "oss/peer/peer_server.h"
 #include "oss/store/ost.h"
@@ -69,6 +70,7 @@ class DataWorker {
   WorkerStatistics& statistics() { return statistics_; }
   ObjectStore& store(uint32_t ost) { return *stores_[ost]; }
   Replicas& replicas(uint32_t ost) { return *replicas_[ost]; }
+  Groups& groups(uint32_t ost) { return *groups_[ost]; }
   PeerServer& peers() { return peerServer_; }
   Ost& ost(uint32_t number) { return *osts_[number]; }
   std::optional<uint32_t> findOst(uint32_t chain) const;
@@ -100,6 +102,7 @@ class DataWorker {
   Task<> fence(std::shared_ptr<const FencedEpochs> fenced);
   // All of them are this worker's. The first error, if there is one; then some may be left.
   // With a chain, this OST must be its head, and `admission` is checked before each change.
+  // Each member of a parity group destroys only its own fragments.
   Task<Status> destroy(uint32_t ost, std::vector<ObjectId> objects,
                        std::optional<ChainRef> chain = {}, Admission admission = {});
   struct Cut {
@@ -121,6 +124,8 @@ class DataWorker {
   Task<> counted(Task<> task);
   Task<Status> changeReplicas(uint32_t ost, ChainRef chain, PeerRequest request,
                               Admission admission);
+  Task<Status> destroyOne(uint32_t ost, ObjectId object, std::optional<ChainRef> chain,
+                          Admission admission);
   void followChains();
   void stopChains();
   void tick(std::chrono::steady_clock::time_point now);
@@ -141,6 +146,7 @@ class DataWorker {
   std::vector<std::unique_ptr<ObjectStore>> stores_;  // one per OST
   PeerClient peerClient_{reactor_, authenticator_.keyring()};
   std::vector<std::unique_ptr<Replicas>> replicas_;  // one per OST
+  std::vector<std::unique_ptr<Groups>> groups_;      // likewise
   PeerServer peerServer_;
   std::atomic<bool> refreshPosted_{false};
   ConnectionTable connections_;

@@ -8,6 +8,7 @@
 
 #include "base/small_file.h"
 #include "oss/data/data_worker.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -117,6 +118,10 @@ Task<Result<Loan>> Lender::lend(int socket, const Wanted& wanted, LoanReply& rep
   Result<Loan> loan = Errno(EAGAIN);
   reply.status = co_await admit(socket, wanted);
   if (reply.status != BulkStatus::kOk) co_return loan;
+  if (fragmentOf(object)) {
+    reply.status = BulkStatus::kIoError;
+    co_return loan;
+  }
   if (!chain) {
     loan = co_await worker_.store(ost_).lend(object);
     if (!loan) reply.status = BulkStatus::kIoError;

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -55,11 +56,12 @@ std::vector<std::byte> encodeHead(BulkHeader header, const std::vector<Outcome>&
 // Runs one extent of a request. `memory`: the extent's part of the request's buffer.
 class ExtentRun {
  public:
-  ExtentRun(ObjectStore& store, Replicas& replicas, const std::string& ostName,
+  ExtentRun(ObjectStore& store, Replicas& replicas, Groups& groups, const std::string& ostName,
             const Request& request, const BulkExtent& extent, std::span<std::byte> memory,
             const uint64_t* sums, Outcome& outcome)
       : store_(store),
-        replicas_(isForReplica(request.header) ? &replicas : nullptr),
+        groups_(isForFragment(request.header) ? &groups : nullptr),
+        replicas_(isForReplica(request.header) && !groups_ ? &replicas : nullptr),
         chain_{{request.header.chain}, request.header.chainVersion},
         ostName_(ostName),
         op_(request.header.op),
@@ -82,10 +84,10 @@ class ExtentRun {
       case BulkOp::kRead:
         return read();
       case BulkOp::kWrite:
-        return replicas_ ? changeReplicas() : write();
+        return groups_ ? changeFragment() : replicas_ ? changeReplicas() : write();
       case BulkOp::kPunch:
       case BulkOp::kSync:
-        return replicas_ ? changeReplicas() : change();
+        return groups_ ? changeFragment() : replicas_ ? changeReplicas() : change();
       case BulkOp::kStat:
         return stat();
       case BulkOp::kSeekData:
@@ -116,8 +118,9 @@ class ExtentRun {
   Task<> read() {
     using enum ObjectStore::Reading;
     auto reading = extent_.flags & kExtentVerify ? kVerified : kInPlace;
-    auto task = replicas_ ? replicas_->read(chain_.chain, object_, range(), memory_, reading)
-                          : store_.read(object_, range(), memory_, reading);
+    auto task = groups_     ? groups_->read(chain_.chain, object_, range(), memory_, reading)
+                : replicas_ ? replicas_->read(chain_.chain, object_, range(), memory_, reading)
+                            : store_.read(object_, range(), memory_, reading);
     auto slice = co_await task;
     outcome_.extent.lengthBytes = 0;
     outcome_.error = slice.errnoOrZero();
@@ -139,6 +142,14 @@ class ExtentRun {
                                          : co_await store_.sync(object_);
     outcome_.error = existed.errnoOrZero();
     if (existed && !*existed) co_return missing();
+    outcome_.extent.verifier = store_.verifier();
+  }
+
+  Task<> changeFragment() {
+    auto task = op_ == BulkOp::kWrite ? groups_->write(chain_.chain, object_, extent_.offsetBytes,
+                                                       memory_, sums_, admission_)
+                                      : groups_->seal(chain_, object_, admission_);
+    outcome_.error = (co_await task).errnoOrZero();
     outcome_.extent.verifier = store_.verifier();
   }
 
@@ -165,7 +176,9 @@ class ExtentRun {
   }
 
   Task<> stat() {
-    auto task = replicas_ ? replicas_->stat(chain_.chain, object_) : store_.stat(object_);
+    auto task = groups_     ? groups_->stat(chain_.chain, object_)
+                : replicas_ ? replicas_->stat(chain_.chain, object_)
+                            : store_.stat(object_);
     auto figures = co_await task;
     outcome_.error = figures.errnoOrZero();
     if (!figures) co_return;
@@ -186,8 +199,9 @@ class ExtentRun {
 
   Task<> seek() {
     auto sought = op_ == BulkOp::kSeekData ? Sought::kData : Sought::kHole;
-    auto task = replicas_ ? replicas_->seek(chain_.chain, object_, extent_.offsetBytes, sought)
-                          : store_.seek(object_, extent_.offsetBytes, sought);
+    auto task = groups_     ? groups_->seek(chain_.chain, object_, extent_.offsetBytes, sought)
+                : replicas_ ? replicas_->seek(chain_.chain, object_, extent_.offsetBytes, sought)
+                            : store_.seek(object_, extent_.offsetBytes, sought);
     auto found = co_await task;
     outcome_.error = found.errnoOrZero();
     if (!found) co_return;
@@ -197,8 +211,9 @@ class ExtentRun {
 
   Task<> checksums() {
     const BlockRange blocks{extent_.offsetBytes / kBlockBytes, blocksOf(range().endBytes())};
-    auto task = replicas_ ? replicas_->contentChecksums(chain_.chain, object_, blocks)
-                          : store_.contentChecksums(object_, blocks);
+    auto task = groups_     ? groups_->contentChecksums(chain_.chain, object_, blocks)
+                : replicas_ ? replicas_->contentChecksums(chain_.chain, object_, blocks)
+                            : store_.contentChecksums(object_, blocks);
     auto values = co_await task;
     outcome_.error = values.errnoOrZero();
     if (!values) co_return;
@@ -208,7 +223,8 @@ class ExtentRun {
   }
 
   ObjectStore& store_;
-  Replicas* const replicas_;  // null: the object has one copy
+  Groups* const groups_;      // null: the object is not a fragment
+  Replicas* const replicas_;  // null: it is a fragment, or has one copy
   const ChainRef chain_;
   const std::string& ostName_;
   const BulkOp op_;
@@ -237,6 +253,19 @@ Task<> runAll(Reactor& reactor, std::vector<ExtentRun>& runs) {
   size_t left = runs.size();
   for (auto& run : runs) spawn(countDown(run.run(), left, done));
   co_await done;
+}
+
+// Only the requests of a parity group reach a fragment, so that no other path can change it.
+bool fitsItsChain(const Request& request) {
+  const BulkOp op = request.header.op;
+  const bool isGroup = isForFragment(request.header);
+  if (isGroup && (op == BulkOp::kPunch || op == BulkOp::kClone)) return false;
+  return std::ranges::all_of(request.extents, [&](const BulkExtent& extent) {
+    const auto fragment = fragmentOf(decodeObjectId(extent.object));
+    if (!isGroup) return !fragment;
+    return fragment && *fragment < membersOf({request.header.chain}) &&
+           (extent.flags & kExtentDurable) == 0;
+  });
 }
 
 bool payloadIsWhole(const Request& request) {
@@ -305,7 +334,8 @@ Task<bool> mustBeRefused(ObjectStore& store, SpaceGauge& space, const Request& w
 // The client repeats the request while an MDT can free space by purging its trash.
 Reply refuseForSpace(TrashRequests& trash, const BulkHeader& request) {
   const bool allocates = request.op == BulkOp::kWrite || request.op == BulkOp::kClone;
-  if (allocates && trash.shouldRetry({request.chain}, std::chrono::steady_clock::now()))
+  const ChainId chain{isForFragment(request) ? request.ost : request.chain};
+  if (allocates && trash.shouldRetry(chain, std::chrono::steady_clock::now()))
     return refuse(request, BulkStatus::kRetry);
   return refuse(request, BulkStatus::kIoError, ENOSPC);
 }
@@ -366,15 +396,18 @@ Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode) {
   return {.head = encodeHead(header, {})};
 }
 
-Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, SpaceGauge& space,
-                    TrashRequests& trash, const std::string& ostName, Request& request) {
+Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Groups& groups,
+                    SpaceGauge& space, TrashRequests& trash, const std::string& ostName,
+                    Request& request) {
   const BulkOp op = request.header.op;
+  const bool isFragment = isForFragment(request.header);
+  if (!fitsItsChain(request)) co_return refuse(request.header, BulkStatus::kIoError, EINVAL);
   // What the network did to it must not become durable.
   if (op == BulkOp::kWrite && !payloadIsWhole(request))
     co_return refuse(request.header, BulkStatus::kBadSum);
-  request.hasSpace = op == BulkOp::kWrite && spendSpaceGrant(space, request);
+  request.hasSpace = op == BulkOp::kWrite && !isFragment && spendSpaceGrant(space, request);
   std::optional<SpaceGauge::Claim> claim;  // a chain's head checks the space of all members
-  if (op == BulkOp::kWrite && !isForReplica(request.header)) {
+  if (op == BulkOp::kWrite && (isFragment || !isForReplica(request.header))) {
     claim.emplace(space, request.header.payloadBytes, request.received);
     if (!claim->fits() && !request.hasSpace && co_await mustBeRefused(store, space, request)) {
       claim->cancel();
@@ -393,7 +426,7 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
                    : op == BulkOp::kRead
                        ? ObjectStore::roomFor({extent.offsetBytes, extent.lengthBytes})
                        : 0;
-    runs.emplace_back(store, replicas, ostName, request, extent, memory.first(bytes), sums,
+    runs.emplace_back(store, replicas, groups, ostName, request, extent, memory.first(bytes), sums,
                       outcomes[i]);
     memory = memory.subspan(bytes);
     if (op == BulkOp::kWrite) sums += blockPieces(extent.offsetBytes, extent.lengthBytes);
@@ -415,7 +448,7 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
     BulkStatus status = statusOfError(outcome.error, isForReplica(request.header));
     co_return refuse(request.header, status, status == BulkStatus::kIoError ? outcome.error : 0);
   }
-  if (op == BulkOp::kWrite) renewSpaceGrant(space, replicas, request, outcomes);
+  if (op == BulkOp::kWrite && !isFragment) renewSpaceGrant(space, replicas, request, outcomes);
   if (request.isHot) outcomes.front().extent.flags |= kExtentHot;
   Reply reply{.head = encodeHead(replyHeader(request.header), outcomes)};
   if (op != BulkOp::kRead) co_return reply;

@@ -8,6 +8,7 @@
 
 #include "oss/chain/replicas.h"
 #include "oss/loop/buffer_pool.h"
+#include "oss/parity/groups.h"
 #include "oss/store/object_store.h"
 #include "oss/store/space_gauge.h"
 #include "oss/store/trash_requests.h"
@@ -22,8 +23,13 @@ inline uint32_t ostOf(const BulkHeader& header) {
   return header.version == kBulkVersionShared ? header.ost : header.chain;
 }
 
+// Also true for a fragment.
 inline bool isForReplica(const BulkHeader& header) {
   return header.version == kBulkVersionShared && isReplicated({header.chain});
+}
+
+inline bool isForFragment(const BulkHeader& header) {
+  return header.version == kBulkVersionShared && isParityGroup({header.chain});
 }
 
 // The status for an error of ObjectStore or Replicas that is not the application's; else kIoError.
@@ -67,7 +73,8 @@ Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode = 
 
 // Runs an admitted request (not a hello or reservation) against the objects of its OST. The
 // reply's payload may be in the request's buffer, which stays with the request.
-Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, SpaceGauge& space,
-                    TrashRequests& trash, const std::string& ostName, Request& request);
+Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Groups& groups,
+                    SpaceGauge& space, TrashRequests& trash, const std::string& ostName,
+                    Request& request);
 
 }  // namespace trainfs::oss

@@ -10,6 +10,7 @@
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_map.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -17,6 +18,7 @@ namespace trainfs::oss {
 namespace {
 
 static_assert((2 * ChainMarks::kPageKeys) + 2 <= kPeerWordsMax && kChunkBlocks <= kPeerWordsMax);
+static_assert(kFragmentChecksumsMax <= kPeerWordsMax);
 
 std::vector<std::byte> sealPeerFrame(PeerHeader header, std::span<const uint64_t> words) {
   header.sum = 0;
@@ -51,12 +53,31 @@ bool hasValidCursors(const PeerHeader& header, std::span<const uint64_t> words) 
   return cursor->epoch == header.epoch && (kept.empty() || cursorOfWords(kept));
 }
 
+bool isValidForGroup(const PeerHeader& header, std::span<const uint64_t> words) {
+  const ParityCode code = codeOf({header.chain});
+  const ObjectId object = decodeObjectId(header.object.data());
+  const auto fragment = fragmentOf(object);
+  if (!code.isValid() || header.hops != 0 || header.dataBytes != 0 ||
+      object.inode.birthMdt() >= kMdtsMax)
+    return false;
+  if (header.op == PeerOp::kListFragments)
+    return !fragment && words.size() == 2 && words[0] < words[1] && words[1] <= kOstPortsMax;
+  const uint64_t lengthMax = header.op == PeerOp::kFetchFragment
+                                 ? (uint64_t{1} << kFragmentWindowBlocks) - 1
+                                 : kFragmentChecksumsMax;
+  return fragment && *fragment < code.fragments() && words.empty() &&
+         header.offsetBytes <= kReplicaBytesMax / kBlockBytes && header.lengthBytes <= lengthMax;
+}
+
 bool hasValidFields(const PeerHeader& header, std::span<const uint64_t> words) {
   const uint64_t offset = header.offsetBytes, length = header.lengthBytes;
   if (offset > kFileBytesMax || length > kFileBytesMax - offset) return false;
+  if (concernsFragments(header.op)) return isValidForGroup(header, words);
+  if (isParityGroup({header.chain})) return false;
   if (header.op == PeerOp::kList) return isValidList(words) && header.dataBytes == 0;
   // Keys of other kinds in the index start with 0xffff.
   if (decodeObjectId(header.object.data()).inode.birthMdt() >= kMdtsMax) return false;
+  if (fragmentOf(decodeObjectId(header.object.data()))) return false;
   if (header.op == PeerOp::kWrite)
     return length > 0 && header.dataBytes == length && words.size() == blockPieces(offset, length);
   if (header.dataBytes != 0) return false;
@@ -109,11 +130,11 @@ std::string checkPeerHeader(const PeerHeader& header, bool isReply) {
   if (header.magic != kPeerMagic) return "not a peer frame: magic " + std::to_string(header.magic);
   if (header.isReply != (isReply ? 1 : 0))
     return isReply ? "unexpected request" : "unexpected reply";
-  if (header.op < PeerOp::kWrite || header.op > PeerOp::kStoreCursor)
+  if (header.op < PeerOp::kWrite || header.op > PeerOp::kFetchFragment)
     return "unknown operation " + std::to_string(static_cast<int>(header.op));
   if (header.flags >= 2 * kPeerSyncs) return "unknown flags " + std::to_string(header.flags);
   if (header.hops >= kChainMembersMax || header.wordCount > kPeerWordsMax ||
-      header.dataBytes > (isReply ? kBlockBytes : kBulkPayloadBytesMax))
+      header.dataBytes > (isReply ? kFragmentWindowBlocks * kBlockBytes : kBulkPayloadBytesMax))
     return "a count exceeds its limit";
   return "";
 }

@@ -111,17 +111,19 @@ class PeerServer::Inbound {
     if (draining_)
       enqueue(request.header.id, {.error = EAGAIN});
     else
-      spawn(execute(*ost->replicas, std::move(request)));
+      spawn(execute(*ost, std::move(request)));
     co_return true;
   }
 
-  Task<> execute(Replicas& replicas, Received received) {
+  Task<> execute(ServedOst ost, Received received) {
     ++executing_;
     PeerRequest request = decodePeerRequest(received.header);
     request.inClear = !stream_->isEncrypted();
     request.words = received.words;
     request.data = received.buffer.memory().first(received.header.dataBytes);
-    enqueue(received.header.id, co_await replicas.serve(request));
+    auto serving =
+        concernsFragments(request.op) ? ost.groups->serve(request) : ost.replicas->serve(request);
+    enqueue(received.header.id, co_await serving);
     --executing_;
   }
 

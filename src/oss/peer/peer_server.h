@@ -15,6 +15,7 @@
 #include "oss/chain/replicas.h"
 #include "oss/loop/buffer_pool.h"
 #include "oss/loop/stream.h"
+#include "oss/parity/groups.h"
 
 namespace trainfs::oss {
 
@@ -26,7 +27,9 @@ class PeerServer {
   PeerServer& operator=(const PeerServer&) = delete;
 
   // For each OST, before the first connection.
-  void addOst(uint32_t index, Replicas& replicas) { osts_.push_back({index, &replicas}); }
+  void addOst(uint32_t index, Replicas& replicas, Groups& groups) {
+    osts_.push_back({index, &replicas, &groups});
+  }
   // Takes over a connection that has sent kPeerHello, and answers that.
   void accept(std::shared_ptr<Stream> stream, const std::string& peer);
   // Once a second.
@@ -40,6 +43,7 @@ class PeerServer {
   struct ServedOst {
     uint32_t index;
     Replicas* replicas;
+    Groups* groups;
   };
 
   Task<> run(std::list<std::unique_ptr<Inbound>>::iterator connection);

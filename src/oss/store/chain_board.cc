@@ -17,7 +17,11 @@ void retire(ChainEpoch& epoch) {
 }
 
 bool mayResign(const ChainEpoch& epoch) {
-  return epoch.getsChanges() && (!epoch.serves() || epoch.serving > 1);
+  if (!epoch.serves()) return epoch.getsChanges();
+  const auto hasSameFragment = [&](const ChainMember& member) {
+    return member.serves() && member.fragment == epoch.fragment;
+  };
+  return epoch.margin > 0 || std::ranges::count_if(epoch.row.members, hasSameFragment) > 1;
 }
 
 std::vector<ChainEpoch::Count> stillRunning(const ChainEpoch& epoch) {
@@ -35,6 +39,8 @@ ChainEpoch::ChainEpoch(ChainRow chain, uint32_t ost, std::vector<Count> earlier)
       serving(row.serving()),
       position(std::ranges::find(path, ost) - path.begin()),
       isFormer(row.find(ost) == nullptr && std::ranges::count(row.former, ost) > 0),
+      fragment(row.find(ost) != nullptr ? row.find(ost)->fragment : 0),
+      margin(row.margin()),
       activated(row.activated),
       earlier(std::move(earlier)) {}
 
@@ -115,6 +121,7 @@ std::shared_ptr<const PeerAddress> ChainBoard::addressOf(uint32_t ost) const {
 
 void ChainBoard::report(ChainEpoch& epoch, ChainReport::Kind kind, uint32_t suspect) {
   using enum ChainReport::Kind;
+  if (epoch.row.isGroup() && kind != kResynced) return;
   const bool ends = kind == kUnreachable || kind == kInterrupted;
   if (ends && !epoch.ended.exchange(true)) onChange();
   {
@@ -186,7 +193,7 @@ bool ChainBoard::hasMoreUrgentResync(const ChainEpoch& epoch, uint32_t workers) 
   const std::scoped_lock lock(mutex_);
   return std::ranges::any_of(chains_, [&](const auto& chain) {
     const ChainEpoch& other = *chain.second.epoch;
-    return other.isHead() && other.hasSyncing() && !other.ended && other.serving < epoch.serving &&
+    return other.resyncs() && !other.ended && other.margin < epoch.margin &&
            other.workersResynced < workers && now - other.lastProgress.load() < kResyncStalledAfter;
   });
 }

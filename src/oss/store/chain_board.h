@@ -35,14 +35,20 @@ struct ChainEpoch {
 
   const ChainRow row;
   const std::vector<uint32_t> path;
-  const uint32_t serving;  // the first so many of `path`
-  const size_t position;   // of this OST in `path`; path.size() if it gets no changes
-  const bool isFormer;     // MDT0 has removed this OST from the chain
+  const uint32_t serving;   // the first so many of `path`
+  const size_t position;    // of this OST in `path`; path.size() if it gets no changes
+  const bool isFormer;      // MDT0 has removed this OST from the chain
+  const uint32_t fragment;  // that this OST holds, if it is a member of a parity group
+  const int margin;         // of the row
 
-  bool isHead() const { return position == 0 && serving > 0; }
+  bool isHead() const { return position == 0 && serving > 0 && !row.isGroup(); }
   bool serves() const { return position < serving; }
   bool getsChanges() const { return position < path.size(); }
   bool hasSyncing() const { return serving < path.size(); }
+  // This OST runs a resync: as the head of a chain, or as a syncing member of a parity group.
+  bool resyncs() const {
+    return row.isGroup() ? getsChanges() && !serves() : isHead() && hasSyncing();
+  }
   // No local change of an earlier epoch is still running.
   bool isQuiet() const;
 
@@ -54,7 +60,7 @@ struct ChainEpoch {
 
   std::atomic<bool> isServingNoted{false};  // ChainMarks::noteServed() has succeeded
 
-  // The head's resync, summed over the workers.
+  // This OST's resync, summed over the workers.
   const Instant begun = std::chrono::steady_clock::now();
   std::atomic<Instant> lastProgress{begun};
   std::atomic<uint32_t> workersVoted{0}, workersResynced{0};
@@ -68,6 +74,7 @@ struct ChainStatistics {
   std::atomic<uint64_t> resyncsContinued{0};  // passes of a worker that began at a stored cursor
   std::atomic<uint64_t> resyncRevisits{0};    // objects that had changed behind such a cursor
   std::atomic<uint64_t> repairedBlocks{0}, unrepairedBlocks{0}, mismatches{0}, resignations{0};
+  std::atomic<uint64_t> parityRebuildReadBytes{0}, parityRebuildWrittenBytes{0};
   std::atomic<int64_t> openObjects{0};  // now, in the chains that this OST heads
 };
 
@@ -88,9 +95,9 @@ class ChainBoard {
   std::vector<ChainEpochPtr> epochs() const;
   std::shared_ptr<const PeerAddress> addressOf(uint32_t ost) const;  // null: unknown
 
-  // kUnreachable and kInterrupted also end the epoch here.
+  // kUnreachable and kInterrupted also end the epoch here. A parity group has neither.
   void report(ChainEpoch& epoch, ChainReport::Kind kind, uint32_t suspect = 0);
-  // Stops serving the chain. False: this OST is its only serving member, and goes on.
+  // Stops serving the chain. False: reads would stop without this OST, so it goes on.
   bool resign(ChainEpoch& epoch);
   // Stops serving all chains for good. MDT0 may learn of it from loansUntil() on.
   void resignAll();
@@ -109,7 +116,7 @@ class ChainBoard {
   void setRebuildRate(uint64_t bytesPerSecond) { rebuildBytesPerSecond_ = bytesPerSecond; }
   // Accounts for resync traffic, and returns how long its sender must pause.
   std::chrono::microseconds pace(uint64_t bytes);
-  // A chain with fewer serving members is being resynced by this OST, and makes progress.
+  // A chain with a smaller margin is being resynced by this OST, and makes progress.
   bool hasMoreUrgentResync(const ChainEpoch& epoch, uint32_t workers) const;
 
   ChainStatistics statistics;

@@ -85,6 +85,7 @@ class ObjectStore {
     uint64_t sizeBytes = 0, usedBytes = 0;
     Time mtime;
     bool lost = false;  // see markLost()
+    bool unsealed = false;  // only Groups sets it
   };
   // Each tells whether the object exists; none makes one.
   using Existed = Result<bool>;

@@ -1,0 +1,51 @@
+// The checksums from encoding for one segment of an encoded object, and how a member chooses them
+// when their witnesses disagree. Pure. docs/formats/parity.md has the stored form.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "oss/store/block_set.h"
+#include "trainfs/protocol/fragments.h"
+#include "trainfs/types.h"
+
+namespace trainfs::oss {
+
+// The table of a segment fills one block for each data fragment, so no entry spans two segments.
+inline constexpr uint64_t kSegmentBlocks = kBlockBytes / sizeof(uint64_t);
+// Stands for a checksum that is lost, also on disk. No block is expected to match it.
+inline constexpr uint64_t kUnknownChecksum = 0xdbdbdbdbdbdbdbdb;
+
+// The segment that has this block of a fragment's units, or whose table has this later block.
+BlockRange segmentOf(const FragmentShape& shape, uint64_t block);
+
+class ChecksumTable {
+ public:
+  // All checksums are unknown.
+  ChecksumTable(ParityCode code, BlockRange blocks);
+
+  // Whether two of the tables are complete and all are equal. merge() then needs no `stored`.
+  static bool areUnanimous(std::span<const ChecksumTable> tables);
+  // `tables` are those of parity fragments. `stored` has the checksums that each data fragment
+  // stores for its own blocks. They decide between tables, and stand in where there is none.
+  static ChecksumTable merge(std::span<const ChecksumTable> tables, ChecksumTable stored);
+
+  BlockRange blocks() const { return blocks_; }
+  // In the stored order.
+  std::span<uint64_t> words() { return words_; }
+  std::span<const uint64_t> words() const { return words_; }
+  // One for each data fragment.
+  std::span<uint64_t> at(uint64_t block);
+  std::span<const uint64_t> at(uint64_t block) const;
+  bool isKnown(uint64_t block) const;
+  // That block of the fragment is known to be zeros.
+  bool isHole(uint32_t fragment, uint64_t block) const;
+
+ private:
+  ParityCode code_;
+  BlockRange blocks_;
+  std::vector<uint64_t> words_;
+};
+
+}  // namespace trainfs::oss

@@ -1,0 +1,246 @@
+// The part of FragmentRepair that writes a whole fragment.
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cerrno>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "oss/parity/fragment_repair.h"
+#include "parity/coder.h"
+#include "striping/rebuild_space.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+// An encoding may still want to seal a fragment that it has written this recently.
+constexpr std::chrono::minutes kEncodingPauseMax{10};
+// The fragment's lock is held meanwhile, and a purge may have to destroy that fragment.
+constexpr std::chrono::seconds kRebuildAwaitsTrashMax{5};
+constexpr std::byte kCorruptFiller{0xdb};
+
+}  // namespace
+
+// Nothing changes unless the sources have been found.
+Task<Result<bool>> FragmentRepair::replace() {
+  const auto sealed = member_.isSealed(group_, fragment_);
+  const auto underRepair = member_.isUnderRepair(group_, fragment_);
+  if (!sealed || !underRepair) co_return localFailure(Errno(EIO));
+  const bool wasNeeded = *sealed || *underRepair;
+  if (!wasNeeded && epoch_.serves()) {
+    const auto figures = co_await member_.store.stat(fragment_);
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    const auto isOpen = member_.marks.has(Mark::kOpen, group_, fragment_);
+    if (figures && figures->exists && isOpen && *isOpen &&
+        now - std::chrono::seconds(figures->mtime.seconds) < kEncodingPauseMax)
+      co_return false;
+  }
+  const Status found = co_await sources_.find(/*withOwn=*/false);
+  if (auto status = mayContinue(); !status) co_return status.error();
+  if (found.errnoOrZero() == ENOENT) {
+    // It may also be an unfinished encoding, or an object that is being destroyed.
+    spdlog::log(wasNeeded ? spdlog::level::err : spdlog::level::info,
+                "{}: group {}: fragment {} is not rebuilt, because too few other fragments exist",
+                member_.name, chainName(group_), objectIdHex(fragment_));
+    if (wasNeeded) co_return Errno(EIO);
+    co_return false;
+  }
+  if (!found) co_return found.error();
+  Status status = co_await prepareFile();
+  for (uint64_t first = 0; status && first < sources_.shape().blocks(); first += kSegmentBlocks)
+    status = co_await writeSegment(segmentOf(sources_.shape(), first));
+  if (status) status = mayContinue();
+  if (!status) co_return status.error();
+  status = co_await member_.seal(group_, fragment_);
+  if (!status) co_return localFailure(status.error());
+  isChanged_ = true;
+  if (epoch_.serves())
+    spdlog::warn("{}: group {}: fragment {} was missing or unusable, and has been rebuilt",
+                 member_.name, chainName(group_), objectIdHex(fragment_));
+  co_return outcome();
+}
+
+// A file of the right length stays, because it may have blocks that the other fragments cannot
+// give.
+Task<Status> FragmentRepair::prepareFile() {
+  ObjectStore& store = member_.store;
+  Status status = co_await member_.unsealForRepair(group_, fragment_);
+  if (status) status = co_await store.acceptUnverified(fragment_);
+  if (!status) co_return localFailure(status.error());
+  const auto bytes = co_await usableBytes();
+  if (!bytes) co_return bytes.error();
+  keepsFile_ = *bytes == lengthBytes();
+  if (keepsFile_) co_return Done{};
+  const auto figures = co_await store.stat(fragment_);
+  if (!figures || figures->exists) status = co_await store.discard(fragment_);
+  if (status) status = co_await store.resize(fragment_, lengthBytes(), Admission(epoch_.ended));
+  if (!status) co_return localFailure(status.error());
+  co_return Done{};
+}
+
+Task<Status> FragmentRepair::writeSegment(BlockRange segment) {
+  Status status = mayContinue();
+  if (!status) co_return status;
+  const ChecksumTable table = co_await sources_.table(segment);
+  std::vector<uint64_t> own;
+  if (keepsFile_) {
+    auto found = co_await member_.store.contentChecksums(fragment_, segment);
+    if (!found) co_return localFailure(found.error());
+    own = std::move(*found);
+  }
+  Permits finished(member_.reactor, 0);
+  size_t started = 0;
+  for (uint64_t first = segment.first; status && first < segment.end;
+       first += kFragmentWindowBlocks) {
+    BlockMask wanted = 0;
+    for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+      const bool hasData = !own.empty() && own[first - segment.first + i] != kNoDataChecksum;
+      if (hasData || !table.isHole(epoch_.fragment, first + i)) wanted |= 1U << i;
+    }
+    if (wanted == 0) continue;
+    co_await member_.windows.acquire();
+    ++started;
+    spawn(runWindow(table, first, wanted, status, finished));
+  }
+  for (; started > 0; --started) co_await finished.acquire();
+  if (status && !isData()) status = co_await writeTable(table);
+  member_.board.statistics.parityRebuildReadBytes += sources_.takeReadBytes();
+  epoch_.lastProgress = std::chrono::steady_clock::now();
+  co_return status;
+}
+
+// The caller has acquired a window. `status` keeps the first error.
+Task<> FragmentRepair::runWindow(const ChecksumTable& table, uint64_t first, BlockMask wanted,
+                                 Status& status, Permits& finished) {
+  Status written = mayContinue();
+  if (written && status) written = co_await writeWindow(table, first, wanted);
+  if (status) status = written;
+  member_.board.statistics.parityRebuildReadBytes += sources_.takeReadBytes();
+  epoch_.lastProgress = std::chrono::steady_clock::now();
+  co_await sources_.pace();
+  member_.windows.release();
+  finished.release();
+}
+
+// The blocks of an earlier file that are worth keeping: data that matches the table, or any parity.
+Task<Result<BlockMask>> FragmentRepair::keptBlocks(const ChecksumTable& table, uint64_t first,
+                                                   BlockMask wanted) {
+  BlockMask kept = 0;
+  if (!keepsFile_ || wanted == 0) co_return kept;
+  PeerReply reply = co_await member_.readBlocks(fragment_, first, wanted);
+  if (reply.error == EAGAIN) co_return Errno(EAGAIN);
+  const auto own = FetchedBlocks::of(std::move(reply));
+  for (uint64_t i = 0; own && i < kFragmentWindowBlocks; ++i) {
+    if (own->at(i) == nullptr) continue;
+    const uint64_t checksum = parity::contentChecksum(own->at(i));
+    if (isData() ? checksum == table.at(first + i)[epoch_.fragment] : checksum != kNoDataChecksum)
+      kept |= 1U << i;
+  }
+  co_return kept;
+}
+
+// A block that cannot be recovered gets data that does not match its checksum, so that reads fail.
+Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t first,
+                                         BlockMask wanted) {
+  const auto right = co_await keptBlocks(table, first, isData() ? wanted : 0);
+  if (!right) co_return right.error();
+  wanted &= ~*right;
+  if (wanted == 0) co_return Done{};
+  std::vector<std::byte> window(kFragmentWindowBlocks * kBlockBytes);
+  const BlockMask got = co_await sources_.recover(table, first, wanted, window);
+  if (auto status = mayContinue(); !status) co_return status;
+  if (got != wanted && sources_.awaitsMember()) co_return Errno(EAGAIN);
+  // Only a decoding can tell whether parity is right, and each decoding checks it.
+  const auto unchecked = co_await keptBlocks(table, first, isData() ? 0 : wanted & ~got);
+  if (!unchecked) co_return unchecked.error();
+  wanted &= ~*unchecked;
+
+  std::array<uint64_t, kFragmentWindowBlocks> checksums{};
+  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+    if (!hasBlock(wanted, i)) continue;
+    const auto block = std::span(window).subspan(i * kBlockBytes, kBlockBytes);
+    if (hasBlock(got, i)) {
+      checksums.at(i) = blockSum(block.data(), block.size());
+      if (!keepsFile_ && checksums.at(i) == zeroBlockSum()) wanted &= ~(1U << i);
+      continue;
+    }
+    noteLost(first + i);
+    std::ranges::fill(block, kCorruptFiller);
+    const uint64_t expected = isData() ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
+    checksums.at(i) = expected == kNoDataChecksum ? zeroBlockSum() : expected;
+  }
+  while (wanted != 0) {
+    const int index = std::countr_zero(wanted), count = std::countr_one(wanted >> index);
+    const auto data = std::span(window).subspan(index * kBlockBytes, count * kBlockBytes);
+    if (auto status = co_await write(first + index, data, &checksums.at(index)); !status)
+      co_return status;
+    wanted &= ~(((1U << count) - 1) << index);
+  }
+  co_return Done{};
+}
+
+Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
+  const auto words = table.words();
+  const uint64_t first = sources_.shape().tableOffset(table.blocks().first) / kBlockBytes;
+  const BlockRange blocks{.first = first, .end = first + blocksOf(words.size_bytes())};
+  std::vector<uint64_t> own(blocks.end - blocks.first, kNoDataChecksum);
+  if (keepsFile_) {
+    // A corrupt last block has no checksum to offer, and is overwritten like any other.
+    const auto found = co_await member_.store.contentChecksums(fragment_, blocks);
+    own = found && !found->empty() ? *found : std::vector<uint64_t>(own.size(), kUnknownChecksum);
+  }
+  for (size_t i = 0; i < own.size(); ++i) {
+    auto part = words.subspan(i * kSegmentBlocks);
+    part = part.first(std::min<size_t>(part.size(), kSegmentBlocks));
+    const bool hasGaps = std::ranges::count(part, kUnknownChecksum) > 0;
+    if (hasGaps && sources_.awaitsMember()) co_return Errno(EAGAIN);
+    const bool isZeros =
+        std::ranges::all_of(part, [](uint64_t word) { return word == kNoDataChecksum; });
+    if (own[i] == kNoDataChecksum ? isZeros : hasGaps) continue;
+    const uint64_t checksum = blockSum(part.data(), part.size_bytes());
+    if (auto status = co_await write(first + i, std::as_bytes(part), &checksum); !status)
+      co_return status;
+  }
+  co_return Done{};
+}
+
+Task<bool> FragmentRepair::hasSpace(uint64_t inFlightBytes) {
+  for (Backoff backoff(member_.reactor);;) {
+    // If the disk has failed, the write finds that out.
+    const auto found = member_.space();
+    if (!found ||
+        hasSpaceForRebuild(found->totalBytes,
+                           std::max(found->availableBytes, inFlightBytes) - inFlightBytes))
+      co_return true;
+    if (!mayContinue() || backoff.waited() >= kRebuildAwaitsTrashMax || !member_.awaitsTrash ||
+        !member_.awaitsTrash())
+      co_return false;
+    co_await backoff.wait();
+  }
+}
+
+Task<Status> FragmentRepair::write(uint64_t block, std::span<const std::byte> data,
+                                   const uint64_t* checksums) {
+  ChainBoard& board = member_.board;
+  const bool fits = co_await hasSpace(board.rebuildingBytes.fetch_add(data.size()));
+  Status status = Errno(ENOSPC);
+  if (fits)
+    status = co_await member_.store.write(fragment_, block * kBlockBytes, data, checksums,
+                                          Admission(epoch_.ended));
+  board.rebuildingBytes -= data.size();
+  if (auto stopped = mayContinue(); !stopped) co_return stopped;
+  if (!status) co_return localFailure(status.error());
+  board.statistics.parityRebuildWrittenBytes += data.size();
+  if (epoch_.serves())
+    board.statistics.repairedBlocks += blocksOf(data.size());
+  else
+    epoch_.bytesSent += data.size();
+  co_return Done{};
+}
+
+}  // namespace trainfs::oss

@@ -1,0 +1,265 @@
+// Finds out what is wrong with a fragment, and repairs single blocks.
+#include "oss/parity/fragment_repair.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <map>
+#include <system_error>
+
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::oss {
+
+FragmentRepair::FragmentRepair(GroupMember& member, ChainEpoch& epoch, ObjectId fragment)
+    : member_(member),
+      epoch_(epoch),
+      group_(epoch.row.id),
+      fragment_(fragment),
+      running_(epoch),
+      gate_(member, fragment),
+      sources_(member, epoch, fragment) {}
+
+Status FragmentRepair::mayContinue() const {
+  if (epoch_.ended) return Errno(ESTALE);
+  if (gate_->destroyers > 0) return Errno(EAGAIN);
+  return Done{};
+}
+
+// An error of this OST must not pass for a loss of data.
+Errno FragmentRepair::localFailure(Errno error) const {
+  const int code = error.code();
+  if (epoch_.ended) return Errno(ESTALE);
+  if (code == EMFILE || code == ENFILE || code == ENOMEM || code == EAGAIN) return Errno(EAGAIN);
+  return Errno(code == ENOSPC ? ENOSPC : EROFS);
+}
+
+// 0 if the object is missing or unusable. The store does not notice when an open file is removed or
+// truncated.
+Task<Result<uint64_t>> FragmentRepair::usableBytes() {
+  const BlockRange none{.first = 0, .end = 0};
+  const auto found = co_await member_.store.checksums(fragment_, none);
+  if (!found && found.error() != Errno(EIO)) co_return localFailure(found.error());
+  std::error_code error;
+  const bool isWhole = found && std::filesystem::file_size(member_.store.pathOf(fragment_),
+                                                           error) == found->sizeBytes;
+  co_return isWhole ? found->sizeBytes : uint64_t{0};
+}
+
+Task<Result<bool>> FragmentRepair::isUsable() {
+  if (auto status = mayContinue(); !status) co_return status.error();
+  const auto sealed = member_.isSealed(group_, fragment_);
+  if (!sealed) co_return localFailure(sealed.error());
+  if (!*sealed) co_return false;
+  const auto bytes = co_await usableBytes();
+  if (!bytes) co_return bytes.error();
+  co_return FragmentShape::ofFragment(codeOf(group_), epoch_.fragment, *bytes).has_value();
+}
+
+// False: the whole fragment must be replaced.
+Task<Result<bool>> FragmentRepair::findSourcesIfUsable() {
+  const auto usable = co_await isUsable();
+  if (!usable || !*usable) co_return usable;
+  const Status found = co_await sources_.find(/*withOwn=*/true);
+  if (!found) co_return Errno(EAGAIN);
+  co_return sources_.includesOwn();
+}
+
+Result<bool> FragmentRepair::outcome() const {
+  if (isIncomplete_) return Errno(EAGAIN);
+  if (lostBlocks_ > 0) return Errno(EIO);
+  return isChanged_;
+}
+
+void FragmentRepair::noteLost(uint64_t block) {
+  ++member_.board.statistics.unrepairedBlocks;
+  if (lostBlocks_++ > 0) return;
+  spdlog::error("{}: group {}: fragment {}, block {}: too few other fragments have a good block",
+                member_.name, chainName(group_), objectIdHex(fragment_), block);
+}
+
+Task<Result<bool>> FragmentRepair::rebuild() {
+  const auto hold = co_await gate_->locks.take(RangeLocks::Mode::kChange, {});
+  const auto usable = co_await isUsable();
+  if (!usable) co_return usable;
+  if (*usable) co_return false;
+  co_return co_await replace();
+}
+
+Task<Result<bool>> FragmentRepair::repair(std::vector<BlockRange> ranges) {
+  const auto hold = co_await gate_->locks.take(RangeLocks::Mode::kChange, {});
+  const auto usable = co_await findSourcesIfUsable();
+  if (!usable) co_return usable;
+  if (!*usable) co_return co_await replace();
+  for (BlockRange range : ranges) {
+    range.end = std::min(range.end, blocksOf(lengthBytes()));
+    for (uint64_t first = range.first / kFragmentWindowBlocks * kFragmentWindowBlocks;
+         !range.empty() && first < range.end; first += kFragmentWindowBlocks) {
+      const auto corrupt = co_await corruptBlocks(first, range);
+      if (!corrupt) co_return corrupt.error();
+      if (auto status = co_await repairWindow(first, *corrupt); !status) co_return status.error();
+    }
+  }
+  co_return outcome();
+}
+
+Task<Result<bool>> FragmentRepair::compare() {
+  const auto hold = co_await gate_->locks.take(RangeLocks::Mode::kChange, {});
+  const auto usable = co_await findSourcesIfUsable();
+  if (!usable) co_return usable;
+  if (!*usable) co_return co_await replace();
+  if (!sources_.isConfirmed()) co_return Errno(EAGAIN);
+  for (uint64_t first = 0; first < sources_.shape().blocks(); first += kSegmentBlocks) {
+    if (auto status = mayContinue(); !status) co_return status.error();
+    co_await loadTable(first);
+    const auto blocks = co_await differingBlocks();
+    if (!blocks) co_return blocks.error();
+    if (!blocks->empty()) ++member_.board.statistics.mismatches;
+    std::map<uint64_t, BlockMask> windows;
+    for (const uint64_t block : *blocks)
+      windows[block / kFragmentWindowBlocks] |= 1U << (block % kFragmentWindowBlocks);
+    for (const auto& window : windows) {
+      const Status status =
+          co_await repairWindow(window.first * kFragmentWindowBlocks, window.second);
+      if (!status) co_return status.error();
+    }
+    co_await sources_.pace();
+  }
+  co_return outcome();
+}
+
+// Of the window that begins with block `first`, within `range`.
+Task<Result<BlockMask>> FragmentRepair::corruptBlocks(uint64_t first, BlockRange range) {
+  std::vector<std::byte> room(kBlockBytes);
+  BlockMask corrupt = 0;
+  const uint64_t end = std::min(range.end, first + kFragmentWindowBlocks);
+  for (uint64_t block = std::max(first, range.first); block < end; ++block) {
+    const FileRange bytes{block * kBlockBytes, kBlockBytes};
+    const auto slice =
+        co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kVerified);
+    if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+    if (!slice) corrupt |= 1U << (block - first);
+  }
+  co_return corrupt;
+}
+
+// The blocks of this fragment that contradict `table_`.
+Task<Result<std::vector<uint64_t>>> FragmentRepair::differingBlocks() {
+  const BlockRange segment = table_->blocks();
+  std::vector<uint64_t> blocks;
+  if (isData()) {
+    const auto own = co_await member_.store.contentChecksums(fragment_, segment);
+    if (!own || own->empty()) co_return Errno(EAGAIN);
+    for (uint64_t block = segment.first; block < segment.end; ++block) {
+      const uint64_t expected = table_->at(block)[epoch_.fragment];
+      if (expected != kUnknownChecksum && expected != (*own)[block - segment.first])
+        blocks.push_back(block);
+    }
+    co_return blocks;
+  }
+  const auto words = table_->words();
+  const uint64_t first = sources_.shape().tableOffset(segment.first) / kBlockBytes;
+  const uint64_t count = blocksOf(words.size_bytes());
+  const auto own =
+      FetchedBlocks::of(co_await member_.readBlocks(fragment_, first, (1U << count) - 1));
+  if (!own) co_return Errno(EAGAIN);
+  for (uint64_t i = 0; i < count; ++i) {
+    auto part = words.subspan(i * kSegmentBlocks);
+    part = part.first(std::min<size_t>(part.size(), kSegmentBlocks));
+    // The scrubber has dealt with unreadable blocks already.
+    if (own->at(i) != nullptr && std::memcmp(own->at(i), part.data(), part.size_bytes()) != 0 &&
+        std::ranges::count(part, kUnknownChecksum) == 0)
+      blocks.push_back(first + i);
+  }
+  co_return blocks;
+}
+
+Task<> FragmentRepair::loadTable(uint64_t block) {
+  const BlockRange segment = segmentOf(sources_.shape(), block);
+  if (!table_ || table_->blocks() != segment) table_ = co_await sources_.table(segment);
+}
+
+// If this fails after restore() has unsealed the fragment, the next repair replaces all of it.
+Task<Status> FragmentRepair::repairWindow(uint64_t first, BlockMask wanted) {
+  Status status = mayContinue();
+  if (!status || wanted == 0) co_return status;
+  if (first < sources_.shape().blocks()) {
+    co_await loadTable(first);
+    co_await member_.windows.acquire();
+    status = co_await repairUnits(first, wanted);
+    member_.windows.release();
+  } else {
+    for (uint64_t i = 0; status && i < kFragmentWindowBlocks; ++i)
+      if (hasBlock(wanted, i)) status = co_await repairTableBlock(first + i);
+  }
+  if (!status) co_return status;
+  if (isUnsealed_) status = co_await member_.seal(group_, fragment_);
+  if (!status) co_return localFailure(status.error());
+  isUnsealed_ = false;
+  co_await sources_.pace();
+  co_return Done{};
+}
+
+Task<Status> FragmentRepair::repairUnits(uint64_t first, BlockMask wanted) {
+  std::vector<std::byte> window(kFragmentWindowBlocks * kBlockBytes);
+  const BlockMask got = co_await sources_.recover(*table_, first, wanted, window);
+  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+    if (!hasBlock(wanted, i)) continue;
+    if (hasBlock(got, i)) {
+      const auto data = std::span(window).subspan(i * kBlockBytes, kBlockBytes);
+      if (auto status = co_await restore(first + i, data); !status) co_return status;
+      continue;
+    }
+    // Zeros need no other fragment, if the block's own checksum confirms them.
+    const auto wasZeros =
+        co_await member_.store.scrubber().restoreBlock(fragment_, first + i, blockOfZeros());
+    if (wasZeros && *wasZeros && table_->isHole(epoch_.fragment, first + i))
+      isChanged_ = true;
+    else if (sources_.awaitsMember())
+      isIncomplete_ = true;
+    else
+      noteLost(first + i);
+  }
+  co_return Done{};
+}
+
+Task<Status> FragmentRepair::repairTableBlock(uint64_t block) {
+  co_await loadTable(block);
+  const uint64_t first = sources_.shape().tableOffset(table_->blocks().first) / kBlockBytes;
+  auto part = table_->words().subspan((block - first) * kSegmentBlocks);
+  part = part.first(std::min<size_t>(part.size(), kSegmentBlocks));
+  if (std::ranges::count(part, kUnknownChecksum) == 0)
+    co_return co_await restore(block, std::as_bytes(part));
+  if (sources_.awaitsMember())
+    isIncomplete_ = true;
+  else
+    noteLost(block);
+  co_return Done{};
+}
+
+// `data` has been checked against the checksums from encoding. If the block's stored checksum is
+// wrong too, a crash must not leave the fragment sealed with a torn block and a fitting checksum.
+Task<Status> FragmentRepair::restore(uint64_t block, std::span<const std::byte> data) {
+  const auto restored = co_await member_.store.scrubber().restoreBlock(fragment_, block, data);
+  if (!restored) co_return localFailure(restored.error());
+  if (!*restored) {
+    Status status = Done{};
+    if (!isUnsealed_) status = co_await member_.unsealForRepair(group_, fragment_);
+    isUnsealed_ = true;
+    const uint64_t checksum = blockSum(data.data(), data.size());
+    if (status)
+      status = co_await member_.store.write(fragment_, block * kBlockBytes, data, &checksum,
+                                            Admission(epoch_.ended));
+    if (!status) co_return localFailure(status.error());
+  }
+  isChanged_ = true;
+  ++member_.board.statistics.repairedBlocks;
+  spdlog::warn("{}: group {}: fragment {}, block {}: repaired from other fragments", member_.name,
+               chainName(group_), objectIdHex(fragment_), block);
+  co_return Done{};
+}
+
+}  // namespace trainfs::oss

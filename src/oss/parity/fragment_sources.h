@@ -1,0 +1,75 @@
+// The members that have fragments of one object, as sources for this member's fragment. It finds
+// the length, the checksums from encoding and the blocks, and changes nothing. Belongs to the
+// worker's reactor.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "oss/parity/checksum_table.h"
+#include "oss/parity/group_member.h"
+#include "parity/block_recovery.h"
+#include "trainfs/protocol/fragments.h"
+
+namespace trainfs::oss {
+
+class FragmentSources {
+ public:
+  // `fragment` is this member's. The references outlive this.
+  FragmentSources(GroupMember& member, ChainEpoch& epoch, ObjectId fragment);
+
+  // Call this first. K fragments must agree on the shape; otherwise that of this member's fragment
+  // counts, or that of a member with the same one. `withOwn`: this member is a witness too.
+  // ENOENT: too few fragments exist. EAGAIN: silent members may have enough.
+  Task<Status> find(bool withOwn);
+  const FragmentShape& shape() const { return *shape_; }
+  bool isConfirmed() const { return isConfirmed_; }  // by K fragments
+  bool includesOwn() const;
+  // Some complete member has not answered, so what is missing may not be lost.
+  bool awaitsMember() const { return silent_ != 0; }
+
+  Task<ChecksumTable> table(BlockRange segment);
+  // Copies or decodes the wanted blocks of the window that begins with block `first`, each to its
+  // place in `window`. Returns those that it has got.
+  Task<BlockMask> recover(const ChecksumTable& table, uint64_t first, BlockMask wanted,
+                          std::span<std::byte> window);
+  // Waits for as long as the rebuild rate demands, here and at the sources.
+  Task<> pace();
+
+  uint64_t takeReadBytes();  // since the last call
+
+ private:
+  struct Holder {
+    uint32_t ost = 0, fragment = 0;
+  };
+  using Holders = std::vector<Holder>;
+  using Fetched = std::array<FetchedBlocks, kFragmentsMax>;  // by fragment
+
+  bool isOwn(const Holder& holder) const { return holder.ost == epoch_.path[epoch_.position]; }
+  Task<std::vector<PeerReply>> ask(const Holders& holders, PeerRequest request);
+  Task<std::vector<FetchedBlocks>> fetch(const Holders& holders, uint64_t first, BlockMask wanted);
+  Task<> addStoredChecksums(ChecksumTable& stored);
+  Task<BlockMask> copy(const ChecksumTable& table, uint64_t first, BlockMask wanted,
+                       std::span<std::byte> window);
+  bool decode(const Fetched& fetched, std::span<const uint64_t> checksums, uint64_t index,
+              std::byte* block);
+
+  GroupMember& member_;
+  ChainEpoch& epoch_;
+  const ObjectId fragment_;
+  const ParityCode code_;
+  parity::BlockRecovery recovery_;
+  std::optional<FragmentShape> shape_;
+  Holders holders_;      // of fragments with that shape, by ascending fragment
+  uint32_t silent_ = 0;  // a bit for each fragment
+  bool isConfirmed_ = false;
+  uint64_t readBytes_ = 0;
+  std::chrono::steady_clock::time_point pausedUntil_;
+};
+
+}  // namespace trainfs::oss

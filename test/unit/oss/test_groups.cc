@@ -1,0 +1,218 @@
+// The members of one parity group, each with its own store, on one reactor and without a network.
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <cstring>
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "oss/parity/checksum_table.h"
+#include "oss/parity/groups.h"
+#include "parity/coder.h"
+#include "store_fixture.h"
+#include "trainfs/protocol/fragments.h"
+
+namespace trainfs::oss {
+namespace {
+
+constexpr ParityCode kGroupCode{.data = 4, .parity = 2};
+constexpr ChainId kTestGroup = parityGroup(kGroupCode, 1);
+constexpr uint32_t kSpareOst = 6;
+
+// One row. The second half of each unit is zeros.
+std::vector<Bytes> encodedFragments() {
+  const auto shape = FragmentShape::ofObject(kGroupCode, 1);
+  std::mt19937_64 random(1);
+  std::vector<Bytes> fragments;
+  std::vector<const std::byte*> sources;
+  std::vector<std::byte*> targets;
+  for (uint32_t i = 0; i < kGroupCode.fragments(); ++i) {
+    fragments.push_back(randomBytes(random, i < kGroupCode.data ? kMiB / 2 : 0));
+    fragments[i].resize(shape.lengthBytes(i));
+    if (i < kGroupCode.data)
+      sources.push_back(fragments[i].data());
+    else
+      targets.push_back(fragments[i].data());
+  }
+  parity::Coder::encoder(kGroupCode).run(sources, targets, kMiB);
+  for (uint64_t block = 0; block < shape.blocks(); ++block) {
+    for (size_t i = 0; i < sources.size(); ++i) {
+      const uint64_t checksum = parity::contentChecksum(sources[i] + (block * kBlockBytes));
+      for (std::byte* target : targets)
+        std::memcpy(target + shape.tableOffset(block) + (i * sizeof checksum), &checksum,
+                    sizeof checksum);
+    }
+  }
+  return fragments;
+}
+
+class GroupFixture final : public PeerLinks {
+ public:
+  struct Node {
+    explicit Node(GroupFixture& fixture)
+        : index(directory / "index", directory / "note"),
+          store(fixture.reactor_, index, directory.path(), "test-OST"),
+          groups({.reactor = fixture.reactor_,
+                  .store = store,
+                  .index = index,
+                  .board = board,
+                  .lease = fixture.lease_,
+                  .links = fixture,
+                  .space = []() -> Result<Space> { return Errno(EIO); },
+                  .name = "test-OST"}) {}
+    test::TempDir directory;
+    ObjectIndex index;
+    ObjectStore store;
+    ChainBoard board;
+    Groups groups;
+  };
+
+  GroupFixture() {
+    lease_.begin(Lease::Instant::max());
+    for (uint32_t i = 0; i <= kSpareOst; ++i) nodes.push_back(std::make_unique<Node>(*this));
+    for (uint8_t i = 0; i < kSpareOst; ++i)
+      row.members.push_back(
+          {.ost = i, .state = MemberState::kServing, .complete = true, .fragment = i});
+    nextEpoch();
+    for (uint32_t i = 0; i < kSpareOst; ++i) REQUIRE(write(i) == 0);
+  }
+  GroupFixture(const GroupFixture&) = delete;
+  GroupFixture& operator=(const GroupFixture&) = delete;
+  ~GroupFixture() {
+    for (const auto& node : nodes) node->board.resignAll();
+    runUntil([&] {
+      return std::ranges::all_of(nodes, [](const auto& node) { return node->groups.idle(); });
+    });
+  }
+
+  Task<PeerReply> call(const PeerAddress&, const PeerRequest& request,
+                       const std::atomic<bool>&) override {
+    return nodes[request.ost]->groups.serve(request);
+  }
+  void cancelEnded() override {}
+
+  void nextEpoch() {
+    ++row.epoch;
+    std::map<uint32_t, PeerAddress> peers;
+    for (uint32_t i = 0; i < nodes.size(); ++i) peers[i] = {.host = "unused", .ports = {1}};
+    for (uint32_t i = 0; i < nodes.size(); ++i) nodes[i]->board.apply(i, {row}, peers);
+    for (const auto& node : nodes) node->groups.refresh();
+  }
+  void runUntil(const std::function<bool()>& done) { reactor_.runUntil(done); }
+  template <typename T>
+  T wait(Task<T> task) {
+    std::optional<T> result;
+    spawn(std::move(task), [&](T value) { result.emplace(std::move(value)); });
+    runUntil([&] { return result.has_value(); });
+    return std::move(*result);
+  }
+
+  static ObjectId id(uint32_t fragment) { return fragmentId(objectNumber(7), fragment); }
+  int write(uint32_t i) {
+    const auto sums = sumsOf(0, fragments[i]);
+    return wait(nodes[i]->groups.write(kTestGroup, id(i), 0, fragments[i], sums.data(),
+                                       lease_.admission()))
+        .errnoOrZero();
+  }
+  int seal(uint32_t i, uint32_t epoch) {
+    const ChainRef ref{.chain = kTestGroup, .epoch = epoch};
+    return wait(nodes[i]->groups.seal(ref, id(i), lease_.admission())).errnoOrZero();
+  }
+  void sealAll() {
+    for (uint32_t i = 0; i < kSpareOst; ++i) REQUIRE(seal(i, row.epoch) == 0);
+  }
+  bool readsRight(uint32_t ost, uint32_t fragment) {
+    const FileRange range{0, fragments[fragment].size()};
+    Bytes room(ObjectStore::roomFor(range));
+    const auto slice = wait(nodes[ost]->groups.read(kTestGroup, id(fragment), range, room,
+                                                    ObjectStore::Reading::kVerified));
+    return slice && std::ranges::equal(slice->data, fragments[fragment]);
+  }
+  void corrupt(uint32_t i, uint64_t block) {
+    flipByte(nodes[i]->store.pathOf(id(i)), static_cast<off_t>(block * kBlockBytes));
+  }
+  Result<bool> repair(uint32_t i) {
+    return wait(nodes[i]->groups.repair(kTestGroup, id(i), {BlockRange{}}));
+  }
+
+ private:
+  Reactor reactor_;
+  Lease lease_;
+
+ public:
+  const std::vector<Bytes> fragments = encodedFragments();
+  ChainRow row{.id = kTestGroup, .verifier = 5};
+  std::vector<std::unique_ptr<Node>> nodes;
+};
+
+TEST_CASE("only a sealed fragment is read, and only an unsealed one written", "[oss][parity]") {
+  GroupFixture f;
+  CHECK_FALSE(f.readsRight(0, 0));
+  CHECK(f.seal(0, f.row.epoch + 1) == ESTALE);
+  CHECK(f.seal(0, f.row.epoch) == 0);
+  CHECK(f.readsRight(0, 0));
+  CHECK(f.write(0) == EIO);
+  f.row.members[5].state = MemberState::kOffline;
+  f.nextEpoch();
+  CHECK(f.seal(1, f.row.epoch) == EIO);
+  CHECK(f.seal(0, 0) == 0);
+}
+
+TEST_CASE("a new member decodes its fragment while another is down", "[oss][parity]") {
+  for (const uint8_t lost : {1, 4}) {
+    GroupFixture f;
+    f.sealAll();
+    f.row.members[5].state = MemberState::kOffline;
+    f.row.members[lost] = {
+        .ost = kSpareOst, .state = MemberState::kSyncing, .isNew = true, .fragment = lost};
+    f.nextEpoch();
+    ChainBoard& board = f.nodes[kSpareOst]->board;
+    f.runUntil([&] { return !board.reports().empty(); });
+    CHECK(board.reports().front().kind == ChainReport::Kind::kResynced);
+    CHECK(board.statistics.parityRebuildWrittenBytes < (kMiB / 2) + kBlockBytes);
+    CHECK(board.statistics.parityRebuildReadBytes <= (2 * kMiB) + kBlockBytes);
+    f.row.members[lost].state = MemberState::kServing;
+    f.row.former = {lost};
+    f.nextEpoch();
+    CHECK(f.readsRight(kSpareOst, lost));
+    f.runUntil([&] { return f.nodes[lost]->groups.idle(); });
+    CHECK_FALSE(f.nodes[lost]->store.hasFile(GroupFixture::id(lost)));
+  }
+}
+
+TEST_CASE("damage to fragments is judged by block", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.corrupt(0, 1);
+  f.corrupt(1, 2);
+  f.corrupt(4, 3);
+  f.corrupt(4, 16);  // the table
+  std::filesystem::resize_file(f.nodes[2]->store.pathOf(GroupFixture::id(2)), 100);
+  for (const uint32_t i : {2, 0, 1, 4}) {
+    CHECK_FALSE(f.readsRight(i, i));
+    CHECK(f.repair(i).ok());
+    CHECK(f.readsRight(i, i));
+  }
+  for (const uint32_t i : {0, 1, 2}) f.corrupt(i, 5);
+  CHECK(f.repair(0).errnoOrZero() == EIO);
+}
+
+TEST_CASE("the data fragments decide between tables that differ", "[oss][parity]") {
+  const BlockRange blocks{.first = 0, .end = 1};
+  const auto tableOf = [&](const std::vector<uint64_t>& words) {
+    ChecksumTable table(kGroupCode, blocks);
+    std::ranges::copy(words, table.words().begin());
+    return table;
+  };
+  const auto right = tableOf({1, 2, 3, 4}), zeros = tableOf({0, 0, 0, 0});
+  const auto stored = tableOf({1, 2, 3, kUnknownChecksum});
+  CHECK(ChecksumTable::merge(std::vector{zeros, right}, stored).at(0)[3] == 4);
+  CHECK_FALSE(ChecksumTable::merge(std::vector{zeros}, stored).isKnown(0));
+  CHECK_FALSE(ChecksumTable::merge(std::vector{right, tableOf({1, 2, 3, 5})}, stored).isKnown(0));
+  CHECK(ChecksumTable::merge(std::vector{right}, tableOf({9, 2, 3, 4})).at(0)[0] == 1);
+}
+
+}  // namespace
+}  // namespace trainfs::oss
