@@ -55,7 +55,12 @@ expect "$mnt/data/file" "$tfs" find "$mnt/data" -type f --parity 4+2
 expect "" "$tfs" find "$mnt/data" -type f --parity 6+3
 expect "$mnt/data/small" "$tfs" find "$mnt/data" -type f -size +1 --parity none
 expect "$mnt/data/file" "$tfs" find "$mnt/data" -type f -size +16777215 -ost "$(holders data/file 5)"
-within "du" "$("$tfs" du --json "$mnt/data/file" | json_of 'value[0]["allocated_bytes"]')" $size 100 101
+within "allocated" "$(du -B1 "$mnt/data/file" | cut -f1)" $size 100 101
+du_field() { "$tfs" du --parity --json "$mnt/data" | json_of "value[0]['$1']"; } # KEY
+expect 1 du_field encoded_files
+expect 2 du_field small_files
+within "saved" "$(du_field saved_bytes)" $size 149 151
+grep -q '4+2' <("$tfs" df "$mnt") || fail "tfs df does not name the code"
 
 echo "-- the space of a sparse file follows its data"
 gib=$(by_form 16 1024)
@@ -81,30 +86,10 @@ put 18M wide
 fails_with "10 nodes" "$tfs" migrate --parity 6+3 "$mnt/wide"
 fails_with "4+2" "$tfs" migrate --parity 5+1 "$mnt/wide"
 exec 3>>"$mnt/wide"
+echo more | tee -a "$WORK/model/wide" >&3
 fails_with "writing" "$tfs" migrate --parity 4+2 "$mnt/wide"
 exec 3>&-
 await_replicated wide
-
-echo "-- the manager encodes by a directory's setting, and by a tier rule"
-mkdir "$mnt/cold" "$mnt/ruled"
-"$tfs" setstripe --parity 4+2 "$mnt/cold"
-expect 4+2 code_of cold
-expect none code_of ruled
-"$tfs" pool new all "$mnt"
-"$tfs" pool add all "OST[0-6]" "$mnt"
-put 16M cold/sub/file
-put 1M cold/small
-expect none code_of cold/sub/file
-expect 4+2 stripe_field parity_when_cold cold/sub/file
-"$tfs" set_param parity-after=1 "$mnt"
-minicluster start manager0
-await_encoded cold/sub/file
-printf '[tiers]\nhot = "all"\n[[rule]]\npath = "/ruled"\ntier = "hot"\nparity = "4+2"\n' >rules.toml
-"$tfs" tier load rules.toml "$mnt"
-put 16M ruled/file
-await_encoded ruled/file
-for name in cold/small wide; do expect none code_of $name; done
-minicluster stop manager0
 
 echo "-- 6+3 on ten nodes, with three of them down"
 minicluster up --osts 10 >/dev/null
@@ -119,8 +104,29 @@ check_reads read wide
 bring_up "${down[@]}"
 await_healthy
 
+echo "-- the manager encodes by a directory's setting, and by a tier rule"
+mkdir "$mnt/cold" "$mnt/ruled"
+"$tfs" setstripe --parity 4+2 "$mnt/cold"
+expect 4+2 code_of cold
+expect none code_of ruled
+"$tfs" pool new all "$mnt"
+"$tfs" pool add all "OST[0-6]" "$mnt"
+put 16M cold/sub/file
+put 1M cold/small
+put 16M plain
+expect none code_of cold/sub/file
+expect 4+2 stripe_field parity_when_cold cold/sub/file
+"$tfs" set_param parity-after=1 "$mnt"
+minicluster start manager0
+await_encoded cold/sub/file
+printf '[tiers]\nhot = "all"\n[[rule]]\npath = "/ruled"\ntier = "hot"\nparity = "4+2"\n' >rules.toml
+"$tfs" tier load rules.toml "$mnt"
+put 16M ruled/file
+await_encoded ruled/file
+for name in cold/small plain; do expect none code_of $name; done
+
 echo "-- a removal frees all fragments"
 all_reads_back
 fsck_is_clean
-rm -r "${mnt:?}"/{data,cold,ruled,wide}
+find "$mnt" -type f -delete
 until_true 60 no_objects

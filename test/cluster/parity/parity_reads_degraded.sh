@@ -1,6 +1,7 @@
 # With any two OSTs down, or with one that stalls, every way to read an encoded file gives the right bytes, and a
 # sequential read fetches little more than the file. With three down a read waits, and with three fragments lost it fails.
 # Sanitized: many threads share the rows that a client decodes.
+# Time limit: 1200 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 short_form_without mds-replicas manager # More servers would slow the short form down.
@@ -51,10 +52,11 @@ for pair in "${pairs[@]}"; do
   lost_units=0
   for index in "${down[@]}"; do [[ $data_holders != *" $index "* ]] || lost_units=$((lost_units + 1)); done
   take_down "${down[@]}"
+  read_in_other_ways # These begin before the MDS has noticed.
+  await_offline "${down[@]}"
   read_cold
   within "fetched" "$fetched" $size 99 110
   within "decoded" "$decoded" $size $((24 * lost_units)) 110
-  read_in_other_ways
   bring_up "${down[@]}"
   await_healthy
 done

@@ -57,8 +57,8 @@ read -r first second third <<<"$(holders file1 0 4 1)"
 "$tfs" ost maintenance "$third" off "$mnt"
 take_down "$first" "$second"
 await_offline "$first" "$second"
-refused 1 "parity group" "$tfs" health "$mnt"
-fails_with "unreadable" "$tfs" ost maintenance "$third" on "$mnt"
+refused 1 "parity groups have no margin left" "$tfs" health "$mnt"
+refused 16 "would be unreadable" "$tfs" ost maintenance "$third" on "$mnt"
 bring_up "$second"
 
 echo "-- an absent OST is rebuilt, and deletes its fragments when it returns"
@@ -94,14 +94,15 @@ if [ "$TRAINFS_FORM" = full ]; then
 fi
 count_replicas() { find "$cluster"/ost*/objects -type f -name '*00????' | wc -l; }
 expect_soon 0 count_replicas
-index=$(holders file1 0)
-hopeless=$(basename "$(fragment_file file1 0)")
-wanted=$(fragment_names | grep -vx "$hopeless" | md5sum)
-before=$(stored_bytes)
-for number in 1 4; do truncate -s 0 "$(fragment_file file1 $number)"; done
-take_down "$index"
-replace_disk "$index"
-others_are_stored() { [ "$(fragment_names | grep -vx "$hopeless" | md5sum)" = "$wanted" ]; }
+inode=$(printf %016x "$(stat -c %i "$mnt/file1")")
+other_names() { fragment_names | grep -v "^$inode" | md5sum; }
+wanted=$(other_names) before=$(stored_bytes)
+read -r first second third <<<"$(holders file1 0 1 4)"
+take_down "$first" "$second" "$third"
+for number in 1 4; do rm "$(fragment_file file1 $number)"; done
+bring_up "$second" "$third"
+replace_disk "$first"
+others_are_stored() { [ "$(other_names)" = "$wanted" ]; }
 until_true 300 others_are_stored
 expect_soon healthy group_states
 within "stored" "$(stored_bytes)" "$before" 80 110
@@ -110,7 +111,6 @@ expect 128 check_reads errors file1 # The blocks of fragments 0 and 1
 refused 117 "file1" "$tfs" fsck "$mnt"
 for name in "${names[@]:1}"; do parity_is_right "$name"; done
 [ "$TRAINFS_FORM" = short ] || for name in 1 500 1000 huge; do cmp piece <(tail -c 4K "$mnt/many/$name"); done
-inode=$(printf %016x "$(stat -c %i "$mnt/file1")")
 rm "$mnt/file1" "$WORK/model/file1"
 expect_soon "" find "$cluster"/ost*/objects -name "$inode*"
 all_reads_back

@@ -62,7 +62,7 @@ echo "-- three bad blocks at one offset"
 for number in 0 4 5; do flip rows $number 70000; done
 minicluster remount "$mnt"
 expect 1 check_reads errors rows
-refused 1 "$mnt/rows" scrub
+refused 1 rows scrub
 await_degraded
 for number in 1 2 3; do cmp "$(fragment_file rows $number)" "$(saved rows $number)"; done
 inode=$(printf %016x "$(stat -c %i "$mnt/rows")")

@@ -6,7 +6,7 @@
 # summary ARGUMENT...: runs tfs migrate, and prints "MOVED SKIPPED FAILURES".
 summary() {
   "$tfs" migrate --json "$@" |
-    sed -E 's/.*"failures":([0-9]+),"files_moved":([0-9]+),.*"files_skipped":([0-9]+).*/\2 \3 \1/'
+    sed -E 's/.*"failures":([0-9]+),.*"files_moved":([0-9]+),.*"files_skipped":([0-9]+).*/\2 \3 \1/'
 }
 
 # refused STATUS PATTERN COMMAND...: the command exits with that status, and its message matches.
