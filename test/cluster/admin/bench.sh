@@ -31,6 +31,7 @@ if [ "$TRAINFS_FORM" = full ]; then
 fi
 expect "" ls "$WORK/bench"
 "$build/test/bench/micro" --benchmark_min_time=0.001 >"$WORK/out" || fail "micro: $(cat "$WORK/out")"
+"$build/test/bench/parity-codec" --benchmark_min_time=0.001 >>"$WORK/out" || fail "parity-codec: $(cat "$WORK/out")"
 grep "ERROR" "$WORK/out" && fail "not all could be measured"
 grep "$WORK" /proc/self/mountinfo && fail "something is still mounted"
 true

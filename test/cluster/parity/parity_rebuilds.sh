@@ -58,7 +58,7 @@ read -r first second third <<<"$(holders file1 0 4 1)"
 take_down "$first" "$second"
 await_offline "$first" "$second"
 refused 1 "parity groups have no margin left" "$tfs" health "$mnt"
-refused 16 "would be unreadable" "$tfs" ost maintenance "$third" on "$mnt"
+refused 16 "would have 3 fragments" "$tfs" ost maintenance "$third" on "$mnt"
 bring_up "$second"
 
 echo "-- an absent OST is rebuilt, and deletes its fragments when it returns"
