@@ -46,7 +46,7 @@ uint64_t firstFound(const Layout& layout, const Search& search,
   assert(found.size() == search.ranges.size());
   uint64_t first = search.firstBytes;
   for (size_t i = 0; i < found.size(); i++) {
-    auto& [object, chain, begin, length, inFile] = search.ranges[i];
+    auto& [object, chain, begin, length, inFile, encodedBytes] = search.ranges[i];
     if (found[i] - begin >= length) continue;  // also what is before it: no object server says that
     first = std::min(first, fileOffset(layout, object.component, object.stripe, found[i]));
   }
