@@ -74,6 +74,7 @@ void beginMove(MdsClient& mds, MoveStart start, Answer<MoveState> answer) {
     request.setByAdministrator(start.byAdministrator);
     request.setDataFragments(start.encodeAs.data);
     request.setParityFragments(start.encodeAs.parity);
+    request.setWithoutClones(!start.withClones);
     return call.send();
   };
   askAboutMove(mds, inode, std::move(send), std::move(answer));

@@ -23,6 +23,7 @@ struct MoveStart {
   bool dryRun = false;
   bool unshare = false, sameChains = false, byAdministrator = false;
   ParityCode encodeAs = {};
+  bool withClones = false;  // as in the MoveScope of the commit
 };
 
 struct MoveState {

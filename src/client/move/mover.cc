@@ -144,7 +144,8 @@ class Move {
                           .unshare = request_.unshare,
                           .sameChains = clones_,
                           .byAdministrator = request_.byAdministrator,
-                          .encodeAs = request_.encodeAs};
+                          .encodeAs = request_.encodeAs,
+                          .withClones = request_.withClones};
     if (auto begun = begin(start); begun.error != 0) return begun;
     if (request_.dryRun) return {.layout = state_.target};
     if (request_.mayCopy && !request_.mayCopy(state_.target, state_.source.attributes.sizeBytes))
