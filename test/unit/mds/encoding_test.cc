@@ -64,6 +64,11 @@ TEST_CASE("an encoded file is shared until it is emptied", "[mds][parity]") {
   CHECK(scanInodesOnOsts(*fs.view(), kNoInode, {kGroup.value}, false).files.size() == 1);
   fs.requireConsistent();
 
+  SetAttrOp grow{.inode = fs.large, .mask = kSetSize, .sizeBytes = kLargeBytes + 1};
+  CHECK(fs.error(grow) == kObjectsAreShared);
+  grow.mask = kGrowSize;
+  CHECK(fs.error(grow) == kObjectsAreShared);
+
   REQUIRE(fs.error(SetAttrOp{.inode = fs.large, .mask = kSetSize}) == 0);
   CHECK(fs.layoutOf(fs.large).components == encoded.former);
   CHECK(fs.layoutOf(fs.large).parity == kCode);

@@ -58,6 +58,11 @@ Status checkSize(const SetAttrOp& op, const InodeRecord& record) {
   return Done{};
 }
 
+bool growsEncoded(const SetAttrOp& op, const InodeRecord& record) {
+  return (op.mask & (kSetSize | kGrowSize)) != 0 && op.sizeBytes > record.attributes.sizeBytes &&
+         decodeLayoutOf(record).isEncoded();
+}
+
 Status check(const SetAttrOp& op, const InodeRecord& record) {
   if ((op.mask & kSetFlags) && (op.flags & ~kKnownFlags)) return Errno(EOPNOTSUPP);
   if ((op.mask & kSetAtime) && op.atime.nanoseconds >= kNanosecondsPerSecond) return Errno(EINVAL);
@@ -163,6 +168,7 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
   // A truncation that has begun is finished, whatever the file has become.
   if (!cut)
     if (auto allowed = maySet(op, *record); !allowed) return allowed.error();
+  if (!cut && growsEncoded(op, *record)) return Errno(kObjectsAreShared);
 
   auto& attributes = record->attributes;
   if (auto allowed = mayChangeProject(op, attributes, command.identity); !allowed)
