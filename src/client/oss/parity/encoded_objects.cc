@@ -22,9 +22,15 @@ namespace {
 // Objects that one call queries at a time. Each needs about 100 KiB.
 constexpr size_t kQueriesPerCallMax = 16;
 
-bool isValidEncoded(const ObjectExtent& extent) {
-  return codeOf(extent.chain).isValid() && extent.encodedBytes <= kFileBytesMax &&
-         extent.objectOffsetBytes <= kFileBytesMax &&
+bool isValidEncoded(const ObjectRef& object) {
+  return codeOf(object.chain).isValid();
+}
+// No encoding makes an empty object. An extent without a length of its object would read as zeros.
+template <typename Piece>
+bool isValidEncoded(const Piece& piece) {
+  const ObjectExtent& extent = piece.extent;
+  return codeOf(extent.chain).isValid() && extent.encodedBytes != 0 &&
+         extent.encodedBytes <= kFileBytesMax && extent.objectOffsetBytes <= kFileBytesMax &&
          extent.lengthBytes <= kFileBytesMax - extent.objectOffsetBytes;
 }
 
@@ -80,8 +86,7 @@ void EncodedObjects::read(std::vector<ReadPiece> pieces, DataClient::Completion 
     if (!isWhole(piece)) continue;
     units += piece.data.size() / kParityUnitBytes;
     if (units > kExtentsPerOperation) error = EFBIG;
-    if (!isValidEncoded(piece.extent) || piece.extent.lengthBytes != piece.data.size())
-      error = EINVAL;
+    if (!isValidEncoded(piece) || piece.extent.lengthBytes != piece.data.size()) error = EINVAL;
   }
   call->fail(error);
   if (error != 0) return EncodedCall::endStart(call, source_);
@@ -186,7 +191,7 @@ void EncodedObjects::answerEach(std::vector<Piece> pieces,
     if (!isWhole(pieces[i])) {
       others.push_back(pieces[i]);
       numbers.push_back(i);
-    } else if (isValidEncoded(extentToQuery(pieces[i]))) {
+    } else if (isValidEncoded(pieces[i])) {
       answers->whole.emplace_back(i, extentToQuery(pieces[i]));
     } else {
       call->fail(EINVAL);

@@ -197,6 +197,20 @@ TEST_CASE("with three fragments gone, a read waits only if a member may return",
   CHECK(fixture.outcome(*read) == expected);
 }
 
+TEST_CASE("an extent without the length of its object is refused", "[parity]") {
+  EncodedFixture fixture;
+  ObjectExtent extent = fixture.extent(0, kBlockBytes);
+  extent.encodedBytes = 0;
+  std::vector<std::byte> data(kBlockBytes);
+  std::vector<int> errors;
+  const auto note = [&](const auto& result) { errors.push_back(result.errnoOrZero()); };
+  fixture.objects.read({{.extent = extent, .data = data}}, note, {});
+  fixture.objects.checksums({{.extent = extent}}, note, {});
+  fixture.objects.seek({{.extent = extent}}, Sought::kData, note);
+  fixture.fake.settle();
+  CHECK(errors == std::vector{EINVAL, EINVAL, EINVAL});
+}
+
 TEST_CASE("a soft mount does not wait for fragments for ever", "[parity]") {
   constexpr std::chrono::milliseconds kTimeout{20};
   EncodedFixture fixture(4 * kMiB, {.soft = true, .softTimeout = kTimeout});
