@@ -12,6 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/task.h"
+#include "client/oss/parity/fragment_queries.h"
 #include "parity/block_recovery.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/object_id.h"
@@ -117,7 +119,7 @@ void DegradedReads::advance(const JobPtr& job, Jobs& due) {
                       chainName(extent.chain));
         error = EIO;
       }
-      return isDone || error != 0 ? read.call()->finishPart(error) : retryLater(job);
+      return isDone || error != 0 ? read.call()->finishPart(error) : spawn(retryLater(job));
     }
     const uint32_t attempt = read.attempt();
     lock.unlock();
@@ -142,7 +144,10 @@ void DegradedReads::deliver(Job& job, std::vector<UnitRead::Delivery>& deliverie
 }
 
 // The job holds no memory meanwhile, so a group that is down does not block the others.
-void DegradedReads::retryLater(const JobPtr& job) {
+Task<> DegradedReads::retryLater(JobPtr job) {
+  FragmentQueries queries(source_, *job->read.call(), job->read.piece().extent);
+  if (co_await queries.isWaitInVain(job->read.attempt()))
+    co_return job->read.call()->finishPart(EIO);
   const auto retry = [this, job](Status status) {
     if (!status) return job->read.call()->finishPart(status.errnoOrZero());
     job->read.startNextAttempt();

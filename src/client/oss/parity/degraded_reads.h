@@ -11,6 +11,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/task.h"
 #include "client/base/statistics.h"
 #include "client/oss/object_hints.h"
 #include "client/oss/parity/encoded_call.h"
@@ -70,7 +71,7 @@ class DegradedReads {
   void run(Jobs due) EXCLUDES(mutex_);
   void advance(const JobPtr& job, Jobs& due) EXCLUDES(mutex_);
   void deliver(Job& job, std::vector<UnitRead::Delivery>& deliveries) EXCLUDES(mutex_);
-  void retryLater(const JobPtr& job);
+  Task<> retryLater(JobPtr job);
   Fetches prepareFetches(const Job& job, const UnitRead::Steps& steps) REQUIRES(mutex_);
   std::shared_ptr<Fetch> prepareFetch(const Job& job, uint32_t fragment, UnitBlocks blocks)
       REQUIRES(mutex_);

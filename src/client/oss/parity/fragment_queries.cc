@@ -17,6 +17,8 @@ namespace {
 
 // With 4+2, that is one block of a table, for 512 MiB of data.
 constexpr uint64_t kRowsPerQuery = 128;
+// A long wait looks for the object about every 5 s.
+constexpr uint32_t kAttemptsPerExistenceCheck = 8;
 
 // The error that a request for a fragment in this state would get, or 0 if it is to be sent.
 int errorOfState(FragmentState state, FragmentState worst) {
@@ -38,7 +40,24 @@ ObjectExtent FragmentQueries::extentIn(uint32_t fragment, uint64_t offsetBytes,
           .lengthBytes = lengthBytes};
 }
 
+// A member that is down keeps its fragment of a destroyed object, but the others have deleted
+// theirs.
+Task<bool> FragmentQueries::isWaitInVain(uint32_t attempt) {
+  if (attempt % kAttemptsPerExistenceCheck != 0) co_return false;
+  const GroupState states = state();
+  uint32_t missing = 0;
+  for (uint32_t fragment = 0; fragment < code_.fragments(); ++fragment) {
+    if (states.at(fragment) != FragmentState::kReady) continue;
+    const auto figures = co_await statFragment(fragment, false);
+    if (!figures) continue;
+    if (figures->exists) co_return false;
+    ++missing;
+  }
+  co_return missing > code_.parity;
+}
+
 Task<int> FragmentQueries::pause() {
+  if (co_await isWaitInVain(attempt_)) co_return EIO;
   const Status waited = co_await awaitCallback<Status>([this](auto done) {
     source_.after(pauseAfterAttempt(attempt_++), std::move(done), call_.unwanted());
   });

@@ -29,6 +29,9 @@ class FragmentQueries {
   Task<Result<uint64_t>> seek(Sought sought);
   // It needs only the extent's object and chain.
   Task<Result<ObjectFigures>> stat(bool evicts);
+  // For a caller that is about to wait for members after that attempt. True: the members that
+  // answer show that the object was destroyed, so the caller's layout is probably old.
+  Task<bool> isWaitInVain(uint32_t attempt);
 
  private:
   // Consecutive rows, with their entries as a table has them.

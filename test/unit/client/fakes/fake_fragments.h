@@ -113,7 +113,8 @@ class FakeFragments final : public FragmentSource {
     pending_.emplace_back([this, object = objects.at(0).object, done] {
       if (const int error = check({.object = object}); error != 0) return done(Errno(error));
       const uint64_t bytes = members.at(*fragmentOf(object)).bytes.size();
-      done(std::vector<ObjectFigures>{{.exists = true, .sizeBytes = bytes, .usedBytes = bytes}});
+      done(std::vector<ObjectFigures>{
+          {.exists = bytes != 0, .sizeBytes = bytes, .usedBytes = bytes}});
     });
   }
 

@@ -211,6 +211,17 @@ TEST_CASE("an extent without the length of its object is refused", "[parity]") {
   CHECK(errors == std::vector{EINVAL, EINVAL, EINVAL});
 }
 
+TEST_CASE("nothing waits for the members of an object that was destroyed", "[parity]") {
+  const uint32_t second = GENERATE(0U, 1U, 4U);
+  CAPTURE(second);
+  EncodedFixture fixture;
+  fixture.fake.state[0] = fixture.fake.state.at(second) = FragmentState::kDown;
+  for (auto& member : fixture.fake.members) member.bytes.clear();
+  CHECK(fixture.read(0, kMiB) == EIO);
+  CHECK(fixture.read(2 * kMiB, 1) == EIO);
+  CHECK(fixture.checksums(0, kMiB).errnoOrZero() == EIO);
+}
+
 TEST_CASE("a soft mount does not wait for fragments for ever", "[parity]") {
   constexpr std::chrono::milliseconds kTimeout{20};
   EncodedFixture fixture(4 * kMiB, {.soft = true, .softTimeout = kTimeout});
