@@ -108,8 +108,13 @@ std::optional<Movers::Task> Movers::takeTask() {
     if (!options_.count && (!reading_.areBelow(next->load.sources, kMovesPerOst) ||
                             !writing_.areBelow(next->load.targets, kMovesPerOst)))
       continue;
+    // No smaller task may overtake it, or an encoding could wait for ever.
+    if (!options_.count && busyThreads_ >= kMovesPerOst &&
+        bufferBytes_ + bufferBytesOf(*next) > threadsMax_ * client::kMoveBufferBytes)
+      return std::nullopt;
     Task task = std::move(*next);
     tasks_.erase(next);
+    bufferBytes_ += bufferBytesOf(task);
     reading_.add(task.load.sources);
     writing_.add(task.load.targets);
     return task;
@@ -158,6 +163,7 @@ void Movers::work() {
       lock.lock();
     }
     --busyThreads_;
+    bufferBytes_ -= bufferBytesOf(*task);
     reading_.remove(task->load.sources);
     writing_.remove(task->load.targets);
     if (result)

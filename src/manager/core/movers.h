@@ -72,6 +72,9 @@ class Movers {
   class Session;
 
   void work();
+  static uint64_t bufferBytesOf(const Task& task) {
+    return task.request.encodeAs ? client::kEncodingBufferBytes : client::kMoveBufferBytes;
+  }
   std::optional<Task> takeTask() REQUIRES(mutex_);
   void wakeAnother() REQUIRES(mutex_);
   // Nothing: the task must be placed again.
@@ -97,6 +100,7 @@ class Movers {
   Clock::time_point reservedUntil_ GUARDED_BY(mutex_);
   std::vector<std::thread> threads_ GUARDED_BY(mutex_);  // started when they are needed
   size_t busyThreads_ GUARDED_BY(mutex_) = 0;
+  uint64_t bufferBytes_ GUARDED_BY(mutex_) = 0;  // of the running moves
 };
 
 }  // namespace trainfs::manager
