@@ -65,7 +65,7 @@ class Totals(NamedTuple):
     apparent_bytes: int
     allocated_bytes: int
     regular_bytes: int  # the sizes of the regular files alone
-    replicated_bytes: int  # each of these times its number of copies
+    replicated_bytes: int  # each of these with its copies, or with its parity
     further_names: int  # hard links other than primary names
     settled: bool  # no change of the tree is missing
 
