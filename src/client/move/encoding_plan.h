@@ -9,13 +9,12 @@
 #include <span>
 #include <vector>
 
+#include "client/oss/parity/row_cache.h"
 #include "striping/layout.h"
 #include "trainfs/protocol/fragments.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
-
-inline constexpr uint64_t kBlocksPerUnit = kParityUnitBytes / kBlockBytes;
 
 // Consecutive rows of the file.
 struct RowWindow {
