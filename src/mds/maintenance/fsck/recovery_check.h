@@ -4,9 +4,9 @@
 // Each finding is a line of KIND, INODE, BYTES and PATH, separated by tabs:
 //   changed  an object of the file was written after the checkpoint
 //   gone     an object of the file is missing
-//   moved    the file got other objects after the checkpoint; BYTES are those of one replica or
-//   fragment newer    the same of a file that the checkpoint does not know; it has no PATH skipped
-//   PATH says what could not be examined
+//   moved    the file got other objects after the checkpoint; BYTES are those on one OST
+//   newer    the same of a file that the checkpoint does not know; it has no PATH
+//   skipped  PATH says what could not be examined
 #pragma once
 
 #include <deque>

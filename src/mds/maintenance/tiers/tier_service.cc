@@ -96,6 +96,11 @@ kj::Promise<Refusal> TierService::load(std::vector<PoolTier> tiers, std::string 
                                               kLevelRelocation, level)};
   auto decoded = tiering::decodeRules(rules);
   if (!decoded) co_return Refusal{EINVAL, "the rules are malformed or need a newer MDS"};
+  if (const auto level = parts_.osts.map().featureLevel;
+      level < kLevelParity && tiering::hasParityRules(*decoded))
+    co_return Refusal{EOPNOTSUPP, fmt::format("rules with parity need feature level {}, and the "
+                                              "file system has level {}; run `tfs upgrade`",
+                                              kLevelParity, level)};
   std::ranges::sort(tiers, {}, &PoolTier::pool);
   if (std::ranges::adjacent_find(tiers, {}, &PoolTier::pool) != tiers.end())
     co_return Refusal{EINVAL, "a pool is named twice"};
