@@ -20,6 +20,13 @@ bool hasLostItsData(const ClusterStatus& status, const ChainMember& member) {
          std::ranges::count(status.config.lostTargets, member.ost, &LostTarget::index) != 0;
 }
 
+// It is the target of an unfinished member move. Any other new member may still have its fragments:
+// after a recovery of MDT0, that includes all whose OSTs are down.
+bool isUnfinishedSuccessor(const ChainRow& row, const ChainMember& member) {
+  return member.isNew && !member.complete && !member.serves() && !member.leaving &&
+         std::ranges::count(row.members, member.fragment, &ChainMember::fragment) > 1;
+}
+
 }  // namespace
 
 bool hasGroups(const ClusterStatus& status) {
@@ -41,8 +48,7 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
   std::set<uint32_t> fragments;
   for (const auto& member : row.members) {
     if (alsoLost.contains(member.ost) || hasLostItsData(status, member)) continue;
-    // The successor in an unfinished rebuild is no source for the others.
-    if (!member.isNew || member.complete || member.serves()) fragments.insert(member.fragment);
+    if (!isUnfinishedSuccessor(row, member)) fragments.insert(member.fragment);
   }
   return fragments.size() < (row.isGroup() ? codeOf(row.id).data : 1U);
 }
@@ -109,7 +115,9 @@ std::string whyCodeDoesNotFit(const ClusterStatus& status, ParityCode code,
   const Pool* members = striping::findPool(status.config.pools, pool);
   std::vector<striping::NodeInRack> nodes;
   for (const auto& ost : status.osts) {
-    if (isLost(status, ost) || status.config.isDraining(ost.index)) continue;
+    if (isLost(status, ost) || status.config.isDraining(ost.index) ||
+        status.config.isRemoved(ost.index))
+      continue;
     if (members != nullptr && !std::ranges::binary_search(members->osts, ost.index)) continue;
     nodes.push_back({.node = ost.nodeName(), .rack = ost.rack});
   }

@@ -67,6 +67,16 @@ TEST_CASE("a parity group loses its margin with its OSTs") {
   CHECK(summarizeReplication(status).pending() == 0);
 }
 
+TEST_CASE("members that have not reported since a recovery are not lost") {
+  auto status = encodedCluster();
+  for (uint8_t ost = 0; ost < 3; ++ost) {
+    status.osts[ost].active = false;
+    status.chains[0].members[ost] = {
+        .ost = ost, .state = MemberState::kOffline, .isNew = true, .fragment = ost};
+  }
+  CHECK(findingsOf(status) == "2:parity_unavailable");
+}
+
 TEST_CASE("only the successor of a missing fragment counts as a rebuild") {
   auto status = encodedCluster();
   addSuccessor(status, 0, 6);

@@ -12,8 +12,8 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/groups.h"
 #include "admin/output/sizes.h"
-#include "tfs/access/parity_groups.h"
 #include "tfs/find/find_details.h"
 #include "tfs/find/find_times.h"
 #include "tiering/parity_rule.h"
@@ -125,10 +125,8 @@ bool isLostOst(const ClusterStatus& status, uint32_t index) {
 
 // True if too few fragments are left without the lost OSTs and those of `gone`.
 bool isUndecodable(const ClusterStatus& status, ChainId group, const std::vector<uint32_t>& gone) {
-  const auto remains = [&](const Copy& copy) {
-    return (copy.complete || copy.serves) && !copy.lost && std::ranges::count(gone, copy.ost) == 0;
-  };
-  return countFragments(fragmentHolders(status, group), remains) < codeOf(group).data;
+  const ChainRow* row = findChain(status, group);
+  return row != nullptr && isBeyondRepair(status, *row, {gone.begin(), gone.end()});
 }
 
 Test makeOnlyOn(const std::string& value, const FindContext& context) {

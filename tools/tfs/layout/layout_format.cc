@@ -30,12 +30,6 @@ std::vector<Copy> replicasOf(const Striped& striped, ChainId chain) {
   return row == nullptr ? std::vector<Copy>() : copiesIn(*striped.cluster, *row);
 }
 
-// Only for a member of a parity group that replicasOf() has returned.
-uint32_t fragmentOn(const Striped& striped, ChainId group, uint32_t ost) {
-  const auto& members = findChain(*striped.cluster, group)->members;
-  return std::ranges::find(members, ost, &ChainMember::ost)->fragment;
-}
-
 nlohmann::json codeOrNull(ParityCode code) {
   return code ? nlohmann::json(codeName(code)) : nlohmann::json();
 }
@@ -221,8 +215,7 @@ std::vector<std::string> Formatter::replicaFields(ChainId chain) const {
     texts.push_back(fmt::format("ost: {}, node: {}, rack: {}, state: {}{}", index(copy.ost),
                                 yamlName(copy.node), yamlName(copy.rack), copy.state,
                                 copy.leaving ? ", leaving: true" : ""));
-    if (isParityGroup(chain))
-      texts.back() += fmt::format(", fragment: {}", fragmentOn(striped_, chain, copy.ost));
+    if (copy.fragment) texts.back() += fmt::format(", fragment: {}", *copy.fragment);
   }
   if (texts.empty()) texts.push_back("state: unknown");
   return texts;
@@ -377,10 +370,7 @@ nlohmann::json objectJson(const Striped& striped, size_t index, uint32_t stripe)
   if (!isReplicated(chain)) return shown;
   shown["chain"] = chainName(chain);
   shown["replicas"] = nlohmann::json::array();
-  for (const Copy& copy : replicasOf(striped, chain)) {
-    auto& member = shown["replicas"].emplace_back(copyJson(copy));
-    if (isParityGroup(chain)) member["fragment"] = fragmentOn(striped, chain, copy.ost);
-  }
+  for (const Copy& copy : replicasOf(striped, chain)) shown["replicas"].push_back(copyJson(copy));
   return shown;
 }
 

@@ -12,6 +12,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "striping/layout.h"
+#include "tfs/access/parity_groups.h"
 #include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
@@ -44,14 +45,15 @@ LocatedStripe locateStripe(uint32_t index, uint64_t bytes, ChainId chain,
   if (!isParityGroup(chain))
     return {.index = index, .bytes = bytes, .copies = servingCopies(status, chain)};
   auto holders = fragmentHolders(status, chain);
-  std::erase_if(holders, [](const FragmentHolder& each) { return !each.copy.serves; });
+  std::erase_if(holders, [](const Copy& each) { return !each.serves; });
   return {.index = index, .bytes = bytes, .code = codeOf(chain), .fragments = std::move(holders)};
 }
 
 std::string stripeText(const LocatedStripe& stripe) {
   if (!stripe.code) return copiesText(stripe.copies);
   std::string text = "encoded as " + codeName(stripe.code) + ", so no node is local";
-  for (const auto& [fragment, copy] : stripe.fragments) {
+  for (const Copy& copy : stripe.fragments) {
+    const uint32_t fragment = copy.fragment.value_or(0);
     const std::string part =
         fragment < stripe.code.data
             ? fmt::format("MiB {} of every {}", fragment, uint32_t{stripe.code.data})
@@ -66,9 +68,11 @@ void addFragmentsJson(const LocatedStripe& stripe, nlohmann::json& shown) {
   shown["parity"] = codeName(stripe.code);
   shown["unit_size"] = kParityUnitBytes;
   shown["fragments"] = nlohmann::json::array();
-  for (const auto& [fragment, copy] : stripe.fragments)
-    shown["fragments"].push_back(
-        {{"fragment", fragment}, {"ost", copy.ost}, {"node", copy.node}, {"rack", copy.rack}});
+  for (const Copy& copy : stripe.fragments)
+    shown["fragments"].push_back({{"fragment", copy.fragment.value_or(0)},
+                                  {"ost", copy.ost},
+                                  {"node", copy.node},
+                                  {"rack", copy.rack}});
 }
 
 nlohmann::json rangeJson(const LocatedRange& range) {

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "admin/cluster/chains.h"
-#include "tfs/access/parity_groups.h"
 
 namespace trainfs::tfs {
 
@@ -16,7 +15,7 @@ struct LocatedStripe {
   std::vector<Copy> copies;  // only those that serve reads now
   // An encoded stripe has no copies: no node has enough of it to be worth reading there.
   ParityCode code = {};
-  std::vector<FragmentHolder> fragments = {};  // only those that serve reads now
+  std::vector<Copy> fragments = {};  // only those that serve reads now
 };
 
 struct LocatedRange {

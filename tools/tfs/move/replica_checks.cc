@@ -10,11 +10,11 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/groups.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
-#include "tfs/access/parity_groups.h"
 #include "tfs/move/file_set.h"
 #include "tree/layout_xattr.h"
 #include "tree/mount_job.h"
@@ -44,9 +44,10 @@ std::vector<Copy> copiesOnChain(const ClusterStatus& status, ChainId chain) {
 std::string missingCopies(const ClusterStatus& status, ChainId chain) {
   const auto members = copiesOnChain(status, chain);
   const bool isGroup = isParityGroup(chain);
-  const auto serving = isGroup
-                           ? countFragments(fragmentHolders(status, chain), &Copy::serves)
-                           : static_cast<uint32_t>(std::ranges::count_if(members, &Copy::serves));
+  const ChainRow* group = isGroup ? findChain(status, chain) : nullptr;
+  const auto serving =
+      static_cast<uint32_t>(group != nullptr ? marginOf(status, *group) + codeOf(chain).data
+                                             : std::ranges::count_if(members, &Copy::serves));
   if (serving >= membersOf(chain)) return {};
   std::string text = std::to_string(serving) + " of " + std::to_string(membersOf(chain)) +
                      (isGroup ? " fragments available" : " copies available");
@@ -59,8 +60,7 @@ bool isStripeLost(const ClusterStatus& status, ChainId chain) {
   const auto members = copiesOnChain(status, chain);
   if (members.empty()) return false;
   if (!isParityGroup(chain)) return std::ranges::all_of(members, &Copy::lost);
-  const auto remains = [](const Copy& copy) { return !copy.lost; };
-  return countFragments(fragmentHolders(status, chain), remains) < codeOf(chain).data;
+  return isBeyondRepair(status, *findChain(status, chain));
 }
 
 class Verifier {
