@@ -232,9 +232,8 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
                     : "it is out of service; reads and writes of files without another copy wait",
          fmt::format(
              "on {}, check the disk: journalctl -k; the OST returns by itself when the disk "
-             "works, and replicated or encoded files are rebuilt on other OSTs if it does not; if "
-             "the "
-             "disk is beyond repair: {}tfs ost lost {} {}",
+             "works, and replicated or encoded files are rebuilt on other OSTs if it does not; "
+             "if the disk is beyond repair: {}tfs ost lost {} {}",
              node,
              ost.active
                  ? fmt::format("tfs ost drain {} {}; when that is done: ", ost.index, source_)

@@ -4,6 +4,8 @@
 #include <spdlog/fmt/ranges.h>
 
 #include "activity/alert_parameters.h"
+#include "admin/cluster/groups.h"
+#include "admin/output/counts.h"
 #include "admin/services/manager_client.h"
 #include "backup_formats/snapshot_schedules.h"
 #include "backup_formats/status.h"
@@ -41,18 +43,35 @@ ManagerWork workForManager(const ClusterConfig& config, bool isRebalancing) {
   return work;
 }
 
-CheckResult checkPresenceOfManager(const Mount& mount, const ClusterSurvey& survey) {
+// Only a notice: the files keep their copies.
+CheckResult checkEncodings(const std::string& fsname, const ManagerStatus& manager) {
+  const Activity* activity = manager.find(kParityPolicy, "");
+  if (activity == nullptr || activity->filesStuck == 0) return {};
+  std::string cause = "the manager cannot encode " + counted(activity->filesStuck, "file");
+  if (!activity->problems.empty()) cause += fmt::format(": {}", fmt::join(activity->problems, "; "));
+  return {{{.severity = Severity::kNotice,
+            .kind = "parity_encoding_stuck",
+            .target = fsname,
+            .cause = cause,
+            .effect = "these files keep their copies, and the manager tries again",
+            .remedy = "free space, start the OSTs that are down, or add storage nodes; to keep the "
+                      "copies: tfs migrate --parity none FILE"}},
+          {}};
+}
+
+CheckResult checkWorkOfManager(const Mount& mount, const ClusterSurvey& survey) {
   const ClusterConfig& config = survey.status.config;
   const bool isNeeded = !workForManager(config, false).needs.empty();
   // Only MDT0 can tell whether the stored rebalance is still running.
-  if (!isNeeded && config.managerJobs.empty()) return {};
+  if (!isNeeded && config.managerJobs.empty() && !hasGroups(survey.status)) return {};
   if (auto obstacle = whyNoAdminCheck(mount, survey); !obstacle.empty())
     return {{}, {{kManagerCheck, std::move(obstacle)}}};
   const auto* leader = survey.mdts.front().leader();
   const auto reply = askManager(leader == nullptr ? mount : mount.withServers({leader->address}));
   if (reply.error) return {{}, {{kManagerCheck, reply.error.message}}};
   const auto work = workForManager(config, reply.status.rebalance.isRunning());
-  if (!reply.status.active.empty() || work.needs.empty()) return {};
+  if (!reply.status.active.empty()) return checkEncodings(survey.status.fsname, reply.status);
+  if (work.needs.empty()) return {};
   if (reply.status.electing)
     return {{}, {{kManagerCheck, "MDT0000 is still waiting for a manager to become active"}}};
   return {{{.severity = work.severity,
@@ -81,7 +100,7 @@ HealthFinding undeliveredNotice(const std::string& receiver, const std::string& 
 }
 
 CheckResult checkManager(const Mount& mount, const ClusterSurvey& survey) {
-  CheckResult result = checkPresenceOfManager(mount, survey);
+  CheckResult result = checkWorkOfManager(mount, survey);
   for (const auto& parameter : survey.status.config.parameters)
     if (const auto receiver = activity::failingReceiverOf(parameter.name); !receiver.empty())
       result.findings.push_back(undeliveredNotice(receiver, ""));
