@@ -19,6 +19,13 @@ using activity::ratio;
 constexpr uint64_t kSpreadStripeBytesLeast = kMiB;
 constexpr uint32_t kHotFileClientsLeast = 4;
 
+// Of a parity group, only the members with data fragments get healthy reads.
+std::vector<uint32_t> readOsts(const ClusterStatus& status, ChainId chain) {
+  auto osts = ostsOf(&status, chain);
+  if (isParityGroup(chain)) osts.resize(std::min<size_t>(osts.size(), codeOf(chain).data));
+  return osts;
+}
+
 // A busy file, judged by the component that has the most data on each stripe.
 class BusyFile {
  public:
@@ -26,7 +33,8 @@ class BusyFile {
       : exam_(exam),
         file_(file),
         stripes_(file.shape.stripes != 0 ? file.shape.stripes : file.stripes),
-        holders_(ostsOf(&exam.status, file.shape.stripes != 0 ? file.shape.chain : file.chain)),
+        chain_(file.shape.stripes != 0 ? file.shape.chain : file.chain),
+        holders_(readOsts(exam.status, chain_)),
         osts_(std::ranges::count_if(
             exam.status.osts,
             [&](const auto& ost) { return takesObjects(exam.status, ost, file.shape.pool); })),
@@ -38,9 +46,7 @@ class BusyFile {
     }
   }
 
-  // An encoded file is already as wide as its size allows.
   bool couldBeWider() const {
-    if (isParityGroup(file_.shape.stripes != 0 ? file_.shape.chain : file_.chain)) return false;
     return file_.sizeBytes >= activity::kRestripeBytesMin && servers() != 0 && servers() < osts_ &&
            stripes_ < file_.sizeBytes / kSpreadStripeBytesLeast && rate_ >= kMiB &&
            file_.bytes() >= file_.requests * 32 * kKiB;
@@ -100,7 +106,8 @@ class BusyFile {
   }
 
   std::string remedy() const {
-    const std::string command = "tfs migrate -c -1 " + stripeSizeOption();
+    const std::string decoding = isParityGroup(chain_) ? "--parity none " : "";
+    const std::string command = "tfs migrate " + decoding + "-c -1 " + stripeSizeOption();
     const auto elsewhere = exam_.seen.filesElsewhere.find(file_.inode.value);
     if (elsewhere == exam_.seen.filesElsewhere.end()) return command + shellWord(file_.path);
     if (elsewhere->second.empty())
@@ -112,6 +119,7 @@ class BusyFile {
   const Examination& exam_;
   const activity::FileUse& file_;
   const uint32_t stripes_;
+  const ChainId chain_;                  // of the first stripe
   const std::vector<uint32_t> holders_;  // of the first stripe
   const size_t osts_;                    // that a migration could use
   const double rate_;
