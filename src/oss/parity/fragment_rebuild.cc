@@ -210,6 +210,7 @@ Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
 }
 
 Task<bool> FragmentRepair::hasSpace(uint64_t inFlightBytes) {
+  if (epoch_.margin <= 0) co_return true;  // the next failure would lose data
   for (Backoff backoff(member_.reactor);;) {
     // If the disk has failed, the write finds that out.
     const auto found = member_.space();
