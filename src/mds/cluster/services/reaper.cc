@@ -23,6 +23,27 @@ std::vector<ChainHead> destroyingMembers(const OstTable& osts, ChainId group) {
   return members;
 }
 
+// Remembers which members of each parity group the reaper has called for its pieces.
+class CalledMembers {
+ public:
+  // A member that has returned still has its fragments, and they would keep a rebuild waiting.
+  template <typename Pieces>
+  void forgetOutdated(const OstTable& osts, Pieces& pieces) {
+    const auto before = std::exchange(byGroup_, {});
+    std::erase_if(pieces, [&](const auto& piece) {
+      const ChainId chain{std::get<2>(piece)};
+      if (!isParityGroup(chain)) return false;
+      const auto [now, isFirst] = byGroup_.try_emplace(chain);
+      if (isFirst) now->second = destroyingMembers(osts, chain);
+      const auto earlier = before.find(chain);
+      return earlier == before.end() || earlier->second != now->second;
+    });
+  }
+
+ private:
+  std::map<ChainId, std::vector<ChainHead>> byGroup_;
+};
+
 }  // namespace
 
 bool canDestroySome(const OstTable& osts, ChainId chain) {
@@ -44,9 +65,11 @@ kj::Promise<std::set<uint32_t>> Reaper::hurry() {
 
 kj::Promise<void> Reaper::run() {
   kj::Duration backoff = options_.retryDelay;
+  CalledMembers called;
   for (;;) {
     kicked_ = false;
     const bool keepsSome = co_await releaseOverdue();
+    called.forgetOutdated(osts_, destroyedPieces_);
     Lap lap = co_await goOverAll();
     lapsEnded_ = lapsBegun_;
     lastFailed_ = lap.failed;
