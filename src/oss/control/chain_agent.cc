@@ -23,6 +23,13 @@ constexpr kj::Duration kRepeatReportsAfter = 250 * kj::MILLISECONDS;
 constexpr kj::Duration kRepeatReportsAfterMax = 2 * kj::SECONDS;
 constexpr kj::Duration kResignTimeout = 2 * kj::SECONDS;
 
+// A new member of a parity group serves only if too many fragments were lost for a rebuild.
+bool mayHaveLostObjects(const ChainRow& row) {
+  return row.isGroup() && std::ranges::any_of(row.members, [](const ChainMember& member) {
+           return member.serves() && member.isNew;
+         });
+}
+
 void encodeScrub(const ScrubStatus& in, rpc::ScrubStatus::Builder out) {
   out.setRunning(in.running);
   out.setStartedSeconds(in.startedSeconds);
@@ -101,6 +108,7 @@ void ChainAgent::apply(rpc::ChainUpdate::Reader update, const std::string& mdsHo
   if (version_ == 0) return;
   ost_.chains.setRebuildRate(update.getRebuildBytesPerSecond());
   scrubber_.configure(update.getScrubIntervalSeconds(), update.getScrubBytesPerSecond());
+  if (std::ranges::any_of(rows, mayHaveLostObjects)) scrubber_.start();  // it reports them
 }
 
 kj::Promise<void> ChainAgent::follow(rpc::OstLease::Client lease, std::string mdsHost) {

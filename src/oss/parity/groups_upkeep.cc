@@ -35,7 +35,9 @@ void Groups::refresh() {
   for (const ChainEpochPtr& epoch : member_.board.epochs()) {
     if (!epoch->row.isGroup() || std::exchange(groups_[epoch->row.id], epoch) == epoch) continue;
     if (epoch->isFormer) start(leave(epoch));
-    if (epoch->resyncs()) start(rebuild(epoch));
+    const bool servesRemains =
+        epoch->serves() && epoch->row.find(epoch->path[epoch->position])->isNew;
+    if (epoch->resyncs() || servesRemains) start(rebuild(epoch));
     if (epoch->serves()) resumeRepairs(*epoch);
   }
 }
@@ -114,6 +116,7 @@ Task<> Groups::awaitQuiet(const ChainEpoch& epoch) {
 }
 
 // No client can seal a fragment while a member is syncing, so one complete pass misses nothing.
+// A new member that serves gets its fragments of further objects from the clients.
 Task<> Groups::rebuild(ChainEpochPtr epoch) {
   co_await awaitQuiet(*epoch);
   co_await countObjects(*epoch);

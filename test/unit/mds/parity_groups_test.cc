@@ -144,6 +144,10 @@ TEST_CASE("a group's new member needs enough fragments", "[groups]") {
     CHECK(!group::serveRemains(row, firstOsts(2)));
     CHECK(group::serveRemains(row, firstOsts(6)));
     CHECK(row.isWritable());
+    CHECK(row.members[0].isNew);
+    CHECK(group::reported(row, 0, resynced(row)));
+    CHECK(!row.members[0].isNew);
+    CHECK(!group::reported(row, 0, resynced(row)));
   }
 }
 

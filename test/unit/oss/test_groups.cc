@@ -199,6 +199,16 @@ TEST_CASE("damage to fragments is judged by block", "[oss][parity]") {
   CHECK(f.repair(0).errnoOrZero() == EIO);
 }
 
+TEST_CASE("a new member that serves rebuilds what it lacks", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.row.members[1].ost = kSpareOst;
+  f.row.members[1].isNew = true;
+  f.nextEpoch();
+  f.runUntil([&] { return !f.nodes[kSpareOst]->board.reports().empty(); });
+  CHECK(f.readsRight(kSpareOst, 1));
+}
+
 TEST_CASE("the data fragments decide between tables that differ", "[oss][parity]") {
   const BlockRange blocks{.first = 0, .end = 1};
   const auto tableOf = [&](const std::vector<uint64_t>& words) {

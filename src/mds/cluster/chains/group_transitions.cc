@@ -129,8 +129,8 @@ bool reported(ChainRow& row, uint32_t sender, const ChainReport& report) {
   ChainMember* member = row.find(sender);
   if (report.epoch != row.epoch || member == nullptr) return false;
   if (report.kind == ChainReport::Kind::kResigned) return group::stopped(row, sender);
-  if (report.kind != ChainReport::Kind::kResynced || member->state != MemberState::kSyncing ||
-      !hasSource(row, member->fragment))
+  const bool rebuilds = member->serves() ? member->isNew : member->getsChanges();
+  if (report.kind != ChainReport::Kind::kResynced || !rebuilds || !hasSource(row, member->fragment))
     return false;
   startServing(*member);
   return raiseEpoch(row);
@@ -147,7 +147,8 @@ bool serveRemains(ChainRow& row, std::span<const Presence> present) {
     if (!member.isNew || presence == present.end() || (partner != nullptr && !partner->isNew))
       return false;
     notePresence(member, *presence);
-    startServing(member);
+    member.state = MemberState::kServing;
+    member.complete = true;  // other rebuilds wait for what it has
   }
   row = std::move(next);
   return raiseEpoch(row);
@@ -182,7 +183,7 @@ bool finishMove(ChainRow& row, uint32_t ost) {
   const ChainMember* member = row.find(ost);
   if (member == nullptr || !member->leaving) return false;
   const ChainMember* successor = partnerOf(row, *member);
-  if (successor == nullptr || !successor->serves()) return false;
+  if (successor == nullptr || !successor->serves() || successor->isNew) return false;
   makeFormer(row, ost);
   return raiseEpoch(row);
 }

@@ -43,7 +43,8 @@ bool stopSourceless(ChainRow& row);
 bool reported(ChainRow& row, uint32_t sender, const ChainReport& report);
 
 // For a group that has too few fragments to rebuild any, and no member to wait for: its new members
-// serve whatever their disks still have. `present`: the members that are registered.
+// serve whatever their disks still have. Each stays new until it has rebuilt what it can, and has
+// reported kResynced. `present`: the members that are registered.
 bool serveRemains(ChainRow& row, std::span<const Presence> present);
 
 // Starts a member move: `to` joins as a new, offline member with the fragment of `from`. If `from`
@@ -52,7 +53,7 @@ bool serveRemains(ChainRow& row, std::span<const Presence> present);
 bool beginMove(ChainRow& row, uint32_t from, uint32_t to);
 // For a move whose target `ost` cannot finish: the leaving member stays, and `ost` leaves.
 bool reverseMove(ChainRow& row, uint32_t ost);
-// Removes a leaving member if its successor serves.
+// Removes a leaving member if its successor serves and is no longer new.
 bool finishMove(ChainRow& row, uint32_t ost);
 
 }  // namespace trainfs::mds::chains::group
