@@ -185,6 +185,13 @@ ScrubPass::Finding ScrubPass::compareCopies(const ObjectId& object) {
     });
     if (!step.chain) return Finding::kFine;
     if (step.error == 0) stalled_.erase(*step.chain);
+    if (step.foundCorrupt && step.error != 0 && fragmentOf(object)) {
+      spdlog::error(
+          "{}: scrub: too few good fragments of the object of fragment {} exist; restore its file "
+          "from a backup or, if no file has it, run `tfs fsck --repair`",
+          ost_.name, objectIdHex(object));
+      return Finding::kCorrupt;
+    }
     if (step.foundCorrupt && step.error != 0) {
       spdlog::error(
           "{}: scrub: the copies of object {} differ, and none has a majority; restore "

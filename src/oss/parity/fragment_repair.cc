@@ -6,8 +6,11 @@
 #include <cstring>
 #include <filesystem>
 #include <map>
+#include <random>
 #include <system_error>
+#include <utility>
 
+#include "parity/coder.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -111,12 +114,14 @@ Task<Result<bool>> FragmentRepair::compare() {
   const auto usable = co_await findSourcesIfUsable();
   if (!usable) co_return usable;
   if (!*usable) co_return co_await replace();
-  if (!sources_.isConfirmed()) co_return Errno(EAGAIN);
+  if (!sources_.isConfirmed())
+    co_return Errno(sources_.awaitsMember() || sources_.isBeingEncoded() ? EAGAIN : EIO);
   for (uint64_t first = 0; first < sources_.shape().blocks(); first += kSegmentBlocks) {
     if (auto status = mayContinue(); !status) co_return status.error();
     co_await loadTable(first);
-    const auto blocks = co_await differingBlocks();
+    auto blocks = co_await differingBlocks();
     if (!blocks) co_return blocks.error();
+    if (auto status = co_await addWrongParity(*blocks); !status) co_return status.error();
     if (!blocks->empty()) ++member_.board.statistics.mismatches;
     std::map<uint64_t, BlockMask> windows;
     for (const uint64_t block : *blocks)
@@ -175,6 +180,33 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::differingBlocks() {
       blocks.push_back(first + i);
   }
   co_return blocks;
+}
+
+// Computing parity again reads K times as much. So it does that for one block of the segment, and
+// for the others only if that one is wrong.
+Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
+  // During a member move, recover() may return the other member's block unchecked.
+  if (isData() || epoch_.row.members.size() != membersOf(group_)) co_return Done{};
+  const BlockRange segment = table_->blocks();
+  const auto own = co_await member_.store.contentChecksums(fragment_, segment);
+  if (!own || own->empty()) co_return Errno(EAGAIN);
+  std::vector<uint64_t> candidates;
+  for (uint64_t block = segment.first; block < segment.end; ++block)
+    if ((*own)[block - segment.first] != kNoDataChecksum || !table_->isHole(epoch_.fragment, block))
+      candidates.push_back(block);
+  if (candidates.empty()) co_return Done{};
+  std::swap(candidates.front(), candidates[std::random_device()() % candidates.size()]);
+  std::vector<std::byte> decoded(kBlockBytes);
+  for (const uint64_t block : candidates) {
+    if (auto status = mayContinue(); !status) co_return status;
+    const BlockMask got = co_await sources_.recover(*table_, block, 1, decoded);
+    co_await sources_.pace();
+    if (got != 0 && parity::contentChecksum(decoded.data()) != (*own)[block - segment.first])
+      blocks.push_back(block);
+    else if (block == candidates.front())
+      break;
+  }
+  co_return Done{};
 }
 
 Task<> FragmentRepair::loadTable(uint64_t block) {

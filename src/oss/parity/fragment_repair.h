@@ -36,7 +36,8 @@ class FragmentRepair {
   // corrupt ones among these blocks.
   Task<Result<bool>> repair(std::vector<BlockRange> ranges);
   // Compares the length with the other fragments', and a data fragment's checksums or a parity
-  // fragment's table with the checksums from encoding. It repairs what differs.
+  // fragment's table with the checksums from encoding. It also computes a sample of the parity
+  // again. It repairs what differs.
   Task<Result<bool>> compare();
 
  private:
@@ -65,6 +66,7 @@ class FragmentRepair {
   // -- fragment_repair.cc: single blocks --
   Task<Result<BlockMask>> corruptBlocks(uint64_t first, BlockRange range);
   Task<Result<std::vector<uint64_t>>> differingBlocks();
+  Task<Status> addWrongParity(std::vector<uint64_t>& blocks);
   Task<> loadTable(uint64_t block);
   Task<Status> repairWindow(uint64_t first, BlockMask wanted);
   Task<Status> repairUnits(uint64_t first, BlockMask wanted);

@@ -70,6 +70,9 @@ Task<Status> FragmentSources::find(bool withOwn) {
   std::ranges::sort(asked, {}, &Holder::fragment);
   const PeerRequest request{.op = PeerOp::kFragmentChecksums};
   const auto replies = co_await ask(asked, request);
+  isBeingEncoded_ = std::ranges::any_of(replies, [](const PeerReply& reply) {
+    return reply.error == 0 && !reply.exists() && reply.value == kFragmentIsBeingEncoded;
+  });
 
   std::vector<std::optional<FragmentShape>> shapes(asked.size());
   std::map<uint64_t, uint32_t> votes;  // by the number of rows: a bit for each fragment

@@ -29,6 +29,7 @@ class FragmentSources {
   Task<Status> find(bool withOwn);
   const FragmentShape& shape() const { return *shape_; }
   bool isConfirmed() const { return isConfirmed_; }  // by K fragments
+  bool isBeingEncoded() const { return isBeingEncoded_; }
   bool includesOwn() const;
   // Some complete member has not answered, so what is missing may not be lost.
   bool awaitsMember() const { return silent_ != 0; }
@@ -67,7 +68,7 @@ class FragmentSources {
   std::optional<FragmentShape> shape_;
   Holders holders_;      // of fragments with that shape, by ascending fragment
   uint32_t silent_ = 0;  // a bit for each fragment
-  bool isConfirmed_ = false;
+  bool isConfirmed_ = false, isBeingEncoded_ = false;
   uint64_t readBytes_ = 0;
   std::chrono::steady_clock::time_point pausedUntil_;
 };

@@ -191,7 +191,13 @@ Task<PeerReply> GroupMember::answer(const ChainEpoch& epoch, const PeerRequest& 
   if (request.op == PeerOp::kListFragments) co_return list(epoch, request);
   const auto sealed = isSealed(epoch.row.id, request.object);
   if (!sealed) co_return PeerReply{.error = EAGAIN};
-  if (!*sealed) co_return PeerReply{};
+  if (!*sealed && request.op == PeerOp::kFetchFragment) co_return PeerReply{};
+  if (!*sealed) {
+    const auto isOpen = marks.has(Mark::kOpen, epoch.row.id, request.object);
+    const auto isOwed = isUnderRepair(epoch.row.id, request.object);
+    if (!isOpen || !isOwed) co_return PeerReply{.error = EAGAIN};
+    co_return PeerReply{.value = *isOpen && !*isOwed ? kFragmentIsBeingEncoded : 0};
+  }
   co_await reading_.acquire();
   auto reading = request.op == PeerOp::kFetchFragment
                      ? readBlocks(request.object, request.offsetBytes,

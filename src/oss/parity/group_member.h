@@ -26,6 +26,9 @@ constexpr bool hasBlock(BlockMask mask, uint64_t index) {
   return ((mask >> index) & 1U) != 0;
 }
 
+// The `value` of a reply without kPeerExists: a client is still writing the fragment.
+inline constexpr uint64_t kFragmentIsBeingEncoded = 1;
+
 // kBlockBytes of them.
 std::span<const std::byte> blockOfZeros();
 

@@ -209,6 +209,34 @@ TEST_CASE("a new member that serves rebuilds what it lacks", "[oss][parity]") {
   CHECK(f.readsRight(kSpareOst, 1));
 }
 
+TEST_CASE("a scrub reports an object with too few fragments", "[oss][parity]") {
+  GroupFixture f;
+  const auto compare = [&] {
+    return f.wait(f.nodes[0]->groups.compare(kTestGroup, GroupFixture::id(0))).errnoOrZero();
+  };
+  REQUIRE(f.seal(0, f.row.epoch) == 0);
+  CHECK(compare() == EAGAIN);
+  f.sealAll();
+  CHECK(compare() == 0);
+  for (const uint32_t i : {1, 2, 3})
+    REQUIRE(f.wait(f.nodes[i]->groups.destroy({}, GroupFixture::id(i), {})).ok());
+  CHECK(compare() == EIO);
+}
+
+TEST_CASE("a scrub repairs wrong parity that matches its own checksums", "[oss][parity]") {
+  GroupFixture f;
+  const auto other = std::span(f.fragments[5]).first(kMiB);
+  const auto sums = sumsOf(0, Bytes(other.begin(), other.end()));
+  const std::atomic<bool> ended{false};
+  auto writing = f.nodes[4]->groups.write(kTestGroup, GroupFixture::id(4), 0, other, sums.data(),
+                                          Admission(ended));
+  REQUIRE(f.wait(std::move(writing)).ok());
+  f.sealAll();
+  REQUIRE_FALSE(f.readsRight(4, 4));
+  CHECK(f.wait(f.nodes[4]->groups.compare(kTestGroup, GroupFixture::id(4))).ok());
+  CHECK(f.readsRight(4, 4));
+}
+
 TEST_CASE("the data fragments decide between tables that differ", "[oss][parity]") {
   const BlockRange blocks{.first = 0, .end = 1};
   const auto tableOf = [&](const std::vector<uint64_t>& words) {

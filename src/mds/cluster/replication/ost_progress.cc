@@ -9,6 +9,7 @@
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
 #include "trainfs/protocol/cluster_config.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::mds {
@@ -24,7 +25,8 @@ bool isScrubbedObjectRemoved(Store& store, const std::string& id, bool isTrashOn
   bool isRemoved = false;
   (void)kj::runCatchingExceptions([&] {
     const auto view = store.snapshot();
-    isRemoved = isTrashOn
+    // A scrub can also meet a fragment whose object the other members have just destroyed.
+    isRemoved = isTrashOn || fragmentOf(object)
                     ? object.inode.birthMdt() == mdtIndex(*view) && !fileOfObject(*view, object)
                     : isOnlyInTrash(*view, object);
   });
