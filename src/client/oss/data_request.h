@@ -18,6 +18,7 @@
 #include "client/oss/parity/fragment_source.h"
 #include "trainfs/base/mutex.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::client {
 
@@ -142,6 +143,7 @@ struct Request {
   uint8_t accessFor(const Slice& slice) const {
     if ((slice.flags & kExtentSource) != 0) return auth::kGrantRead;
     if (modifiesObjects() || (op == BulkOp::kStat && operation->evicts)) return auth::kGrantWrite;
+    if (op == BulkOp::kSync && fragmentOf(slice.object)) return auth::kGrantWrite;  // it seals
     if (op == BulkOp::kStat || op == BulkOp::kSync) return auth::kGrantRead | auth::kGrantWrite;
     return auth::kGrantRead;
   }

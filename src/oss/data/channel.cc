@@ -115,7 +115,8 @@ Task<BulkStatus> Channel::admit(Request& request) {
   }
   // An eviction slows the object's other readers down, so it needs the rights of a writer.
   const bool evicts = header.op == BulkOp::kStat && header.lane == kStatEvicts;
-  const BulkOp op = evicts ? BulkOp::kWrite : header.op;
+  const bool seals = header.op == BulkOp::kSync && isForFragment(header);
+  const BulkOp op = evicts || seals ? BulkOp::kWrite : header.op;
   const auto decision =
       access_.decide(op, request.extents, worker_.ost(*ost).grantEras[session_.mdt()].get());
   if (!decision.isAllowed()) {
