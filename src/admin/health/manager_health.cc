@@ -48,7 +48,8 @@ CheckResult checkEncodings(const std::string& fsname, const ManagerStatus& manag
   const Activity* activity = manager.find(kParityPolicy, "");
   if (activity == nullptr || activity->filesStuck == 0) return {};
   std::string cause = "the manager cannot encode " + counted(activity->filesStuck, "file");
-  if (!activity->problems.empty()) cause += fmt::format(": {}", fmt::join(activity->problems, "; "));
+  if (!activity->problems.empty())
+    cause += fmt::format(": {}", fmt::join(activity->problems, "; "));
   return {{{.severity = Severity::kNotice,
             .kind = "parity_encoding_stuck",
             .target = fsname,

@@ -68,6 +68,16 @@ TEST_CASE("migrate decodes a file only when it is asked for copies", "[parity]")
   REQUIRE(decoded.target.parity == ParityCode{});
 }
 
+TEST_CASE("migrate removes the setting of a file only when it is asked to", "[parity]") {
+  const FilePlan cleared = planOf(withThreeCopies(), {.parity = ParityCode{}});
+  REQUIRE(cleared.hasWork());
+  REQUIRE(cleared.target.parity == ParityCode{});
+  REQUIRE(planOf(withThreeCopies(), {}).target.parity == kCode);
+  const Layout plain{.components = {{.stripeBytes = kMiB}}};
+  const LayoutChange byTemplate{.scope = LayoutChange::Scope::kWhole, .layout = plain};
+  REQUIRE(planOf(withThreeCopies(), byTemplate).target.parity == kCode);
+}
+
 TEST_CASE("the saving follows the copies and the allocated bytes", "[parity]") {
   REQUIRE(tiering::bytesSavedBy(kCode, withThreeCopies(), kGiB, kGiB) == int64_t{3} << 29U);
   REQUIRE(tiering::bytesSavedBy(kCode, encodedLayout(), kGiB, 2 * kMiB) == int64_t{3} << 20U);

@@ -60,11 +60,14 @@ FilePlan planFor(const Layout& present, uint64_t sizeBytes, const LayoutChange& 
       targetFor(present.isEncoded() ? formerShapeToRestripe(present) : present, change, status);
   if (!target.error.empty()) return {.error = std::move(target.error)};
   // With the setting, the manager would encode the file again at once.
-  if (present.isEncoded())
+  if (present.isEncoded() || change.parity)
     target.layout.parity = {};
-  else if (!isWhole)
+  else if (!isWhole || !target.layout.parity)
     target.layout.parity = present.parity;
-  const bool mustMove = force || present.isEncoded();
+  // Only a move changes the setting. That is not worth it for a file that is too small for a code.
+  const bool changesSetting =
+      target.layout.parity != present.parity && sizeBytes >= kEncodedFileBytesMin;
+  const bool mustMove = force || present.isEncoded() || changesSetting;
   if (!mustMove && isInPlace(present, target.layout, change, status))
     return {.kind = FilePlan::Kind::kInPlace};
   return {.target = std::move(target.layout)};

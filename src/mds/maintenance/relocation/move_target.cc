@@ -22,9 +22,9 @@ Refusal keepPartOnMdt(Layout& target, const Layout& source) {
   return {};
 }
 
-// A decoded file loses the setting, or the manager would encode it again at once.
-Refusal chooseParitySetting(Layout& target, const Layout& source, const Choices& choices) {
-  if (!target.parity && !source.isEncoded()) target.parity = source.parity;
+// The file gets the setting of the target, so a move can remove it. One that it has already may
+// stay.
+Refusal admitParitySetting(const Layout& target, const Layout& source, const Choices& choices) {
   if (!target.parity || target.parity == source.parity) return {};
   auto admitted = choices.admitCode(target.parity, target.components.back().pool);
   return {admitted.error, std::move(admitted.message)};
@@ -46,7 +46,7 @@ Refusal admitTarget(Layout& target, const Node& file, const Choices& choices,
   if (target.components.empty()) return {EINVAL, "the new layout has no components"};
   if (target.isEncoded())
     return {EINVAL, "a layout cannot name parity groups; use `tfs migrate --parity`"};
-  if (auto refusal = chooseParitySetting(target, file.layout(), choices); refusal.error != 0)
+  if (auto refusal = admitParitySetting(target, file.layout(), choices); refusal.error != 0)
     return refusal;
   if (auto refusal = keepPartOnMdt(target, file.layout()); refusal.error != 0) return refusal;
   for (auto& component : target.components) {
