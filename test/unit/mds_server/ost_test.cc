@@ -2,6 +2,7 @@
 
 #include "fixture.h"
 #include "mds/state/namespace/inodes.h"
+#include "striping/layout_record.h"
 
 namespace trainfs::ost_test {
 
@@ -274,6 +275,35 @@ TEST_CASE("objects of an OST that is away are destroyed when it is back") {
   REQUIRE(ost.registerOst() == 0);
   fixture.until([&] { return ost.notes->destroyed == objects; });
   fixture.until([&] { return garbage(*fixture.store.snapshot(), 10).empty(); });
+}
+
+TEST_CASE("an OST that is away does not keep the other objects of a removed file") {
+  Fixture fixture;
+  OstClient away(fixture, 0), here(fixture, 1);
+  REQUIRE(away.registerOst() == 0);
+  REQUIRE(here.registerOst() == 0);
+  Client a(fixture, "a");
+  a.open();
+  const InodeId file{a.create("f")};
+  {
+    const auto txn = fixture.store.begin();
+    auto record = findInode(*txn, file);
+    Layout layout = decodeLayoutOf(*record);
+    Component& first = layout.components.front();
+    first.stripeCount = 2;
+    first.chains = {ChainId{0}, ChainId{1}};
+    first.exists = {true, true};
+    record->layout = striping::encodeLayout(layout);
+    putInode(*txn, *record);
+    txn->commit();
+  }
+  const auto objects = objectsOf(fixture, file);
+  away.disconnect();
+  REQUIRE(a.unlink("f") == 0);
+  fixture.advance(2 * kj::SECONDS);
+  fixture.until([&] { return !here.notes->destroyed.empty(); });
+  CHECK(here.notes->destroyed == std::vector{objects.at(1)});
+  CHECK(garbage(*fixture.store.snapshot(), 10).size() == 1);
 }
 
 TEST_CASE("a garbage record does not destroy the objects of a file that has them") {
