@@ -60,7 +60,6 @@ du_field() { "$tfs" du --parity --json "$mnt/data" | json_of "value[0]['$1']"; }
 expect 1 du_field encoded_files
 expect 2 du_field small_files
 within "saved" "$(du_field saved_bytes)" $size 149 151
-grep -q '4+2' <("$tfs" df "$mnt") || fail "tfs df does not name the code"
 
 echo "-- the space of a sparse file follows its data"
 gib=$(by_form 16 1024)

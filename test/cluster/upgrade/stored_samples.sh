@@ -26,7 +26,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
-  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level17}-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level13,level18}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)

@@ -151,3 +151,6 @@ within() {
   echo "$1: $2 bytes, $((100 * $2 / $3))% of $3"
   ((100 * $2 >= $4 * $3 && 100 * $2 <= $5 * $3)) || fail "$1: $2 bytes are not between $4% and $5% of $3"
 }
+
+# What the files in test/samples/parity1.tar.xz contain: 17 MiB that compress well, and differ in each block.
+sample_contents() { seq -f '%-65535.0f' 272; }

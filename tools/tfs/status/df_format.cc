@@ -2,14 +2,11 @@
 
 #include <spdlog/fmt/fmt.h>
 
-#include <set>
 #include <sstream>
 
 #include "admin/health/trash_summary.h"
-#include "admin/output/sizes.h"
 #include "striping/placement.h"
 #include "trainfs/base/space.h"
-#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -140,18 +137,6 @@ std::string joined(const std::vector<DfField>& fields, Cell cell) {
   return line + "\n";
 }
 
-// One line for each code that has parity groups.
-std::string describeCodeCapacity(const ClusterStatus& status, uint64_t availableBytes) {
-  std::set<ParityCode> codes;
-  for (const ChainRow& row : status.chains)
-    if (row.isGroup()) codes.insert(codeOf(row.id));
-  std::string text;
-  for (const ParityCode code : codes)
-    text += fmt::format("parity {}: the available space holds {} of encoded data\n", codeName(code),
-                        formatBytes(availableBytes / code.fragments() * code.data));
-  return text;
-}
-
 }  // namespace
 
 bool parseDfField(const std::string& name, DfField& field) {
@@ -227,8 +212,6 @@ std::string formatDf(const ClusterStatus& status, const std::string& mountPoint,
   text += joined(fields, [&](DfField field) { return value(field, row, options); });
   if (header && options.fields.empty() && usesTrash(status))
     text += describeTrashSummary(status) + "\n";
-  if (header && options.fields.empty() && !options.inodes)
-    text += describeCodeCapacity(status, sum.availableBytes);
   if (header) text += "\n";
   return text;
 }
