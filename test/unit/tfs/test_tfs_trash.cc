@@ -76,7 +76,8 @@ TEST_CASE("a removed path is resolved as far as it exists, except for its last n
   std::filesystem::create_symlink("real/gone", top + "/link");
   std::filesystem::create_symlink(top + "/loop", top + "/loop");
   CHECK(resolveRemovedPath(top + "/link") == top + "/link");
-  CHECK(resolveRemovedPath(top + "//link/") == top + "/link");
+  CHECK(resolveRemovedPath(top + "//link") == top + "/link");
+  CHECK(resolveRemovedPath(top + "/link/") == top + "/real/gone");
   CHECK(resolveRemovedPath(top + "/link/.") == top + "/real/gone");
   CHECK(resolveRemovedPath(top + "/link/a/./b") == top + "/real/gone/a/b");
   CHECK(resolveRemovedPath(top + "/link/../c") == top + "/real/c");
