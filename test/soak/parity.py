@@ -1,10 +1,11 @@
 """Files are erasure coded, read and changed while their fragments are lost. The model of each is a file on tmpfs."""
 
 import contextlib
+import errno
 import os
 import threading
 
-from .actions import Action, Incomplete
+from .actions import Action, Drain, Incomplete
 from .base import CommandFailed, Failure, execute
 from .disk_faults import DiskFault, SiteFault
 from .manifest import BLOCK_BYTES
@@ -48,7 +49,12 @@ class EncodedFiles:
         return name
 
     def encode(self, mount, name):
-        execute("tfs", "migrate", "--quiet", "--parity", CODE, self.path(mount, name))
+        try:
+            execute("tfs", "migrate", "--quiet", "--parity", CODE, self.path(mount, name))
+        except CommandFailed as failure:
+            if failure.status == errno.ERANGE and Drain in self.run.plan.kinds:  # A draining node does not count.
+                raise Incomplete from failure
+            raise
         if not self.is_encoded(mount, name):
             raise Incomplete  # The MDS still counts its writer.
         self.run.counts[ENCODED] += 1
