@@ -6,6 +6,8 @@ export WORK=${WORK:-$(mktemp -d -p /var/tmp)} ROOT
 cd "$WORK" || exit
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/upgrades.sh
+. "$ROOT/test/lib/harness/upgrades.sh"
 # shellcheck source=test/lib/parity/parity.sh
 . "$ROOT/test/lib/parity/parity.sh"
 sample=$ROOT/test/samples/${1:?NAME}.tar.xz

@@ -2,6 +2,8 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all # The sample has its own shape.
+# shellcheck source=test/lib/harness/upgrades.sh
+. "$ROOT/test/lib/harness/upgrades.sh"
 # shellcheck source=test/lib/parity/parity.sh
 . "$ROOT/test/lib/parity/parity.sh"
 in_own_network "$0" "$@" # The targets store the addresses that their servers had.
