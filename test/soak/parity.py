@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import os
+import re
 import threading
 
 from .actions import Action, Drain, Incomplete
@@ -19,7 +20,7 @@ ENCODED, DAMAGED = "encoded-files", "damaged-fragments"
 
 
 class EncodedFiles:
-    """A file is listed only while it is synced and equal to its model. Hold `lock` to use a listed one."""
+    """A file is listed only while it is synced and equal to its model. Use the listed ones under `claim`."""
 
     def __init__(self, run):
         self.run, self.names, self.lock = run, [], threading.Lock()
@@ -59,6 +60,23 @@ class EncodedFiles:
             raise Incomplete  # The MDS still counts its writer.
         self.run.counts[ENCODED] += 1
 
+    def encode_next(self, mount, random):
+        """Takes a file that has its copies back, or a new one."""
+        name = next((each for each in self.names if not self.is_encoded(mount, each)), None)
+        if name is None:
+            if len(self.names) >= FILES_KEPT:
+                self.model(old := self.names.pop(random.randrange(len(self.names)))).unlink()
+                execute("rm", self.path(mount, old))
+            with self.run.unsynced_writes:
+                self.names.append(name := self.write(mount, random))
+        self.encode(mount, name)
+
+    def encoded_names(self, mount, random):
+        """Returns at least one."""
+        while not (names := [name for name in self.names if self.is_encoded(mount, name)]):
+            self.encode_next(mount, random)
+        return names
+
     def is_encoded(self, mount, name):
         return execute("tfs", "getstripe", "--parity", self.path(mount, name)).strip() == CODE
 
@@ -72,10 +90,11 @@ class EncodedFiles:
             raise Failure(f"{self.path(mount, name)}: {failure}") from None
         copy.unlink()
 
-    def compare_all(self, random):
-        with self.run.claim(self.mounts(), random) as mount, self.lock:
-            for name in self.names:
-                self.compare(mount, name)
+    @contextlib.contextmanager
+    def claim(self, random):
+        """Yields a mount that no fault hits meanwhile. Only one action or fault at a time uses the listed files."""
+        with self.lock, self.run.claim(self.mounts(), random) as mount:
+            yield mount
 
 
 class ParityAction(Action):
@@ -87,50 +106,22 @@ class ParityAction(Action):
 
     def perform(self):
         self.files = self.run.encoded
-        with self.run.claim(self.files.mounts(), self.random) as self.mount:
+        with self.files.claim(self.random) as self.mount:
             self.act()
 
     def act(self):
         raise NotImplementedError
 
-    def any_name(self):
-        if not self.files.names:
-            raise Incomplete
-        return self.random.choice(self.files.names)
-
-    def take(self):
-        """A file whose change fails stays unlisted."""
-        with self.files.lock:
-            self.files.names.remove(name := self.any_name())
-        return name
-
-    def give_back(self, name):
-        with self.files.lock:
-            self.files.names.append(name)
-
 
 class Encode(ParityAction):
-    """Takes a file that has its copies back, or a new one."""
-
     def act(self):
-        with self.files.lock:
-            listed = list(self.files.names)
-        name = next((each for each in listed if not self.files.is_encoded(self.mount, each)), None)
-        if name is None:
-            if len(listed) >= FILES_KEPT:
-                self.files.model(old := self.take()).unlink()
-                execute("rm", self.files.path(self.mount, old))
-            with self.run.unsynced_writes:
-                name = self.files.write(self.mount, self.random)
-            self.give_back(name)
-        self.say(f"{name} on {self.mount}")
-        self.files.encode(self.mount, name)
+        self.say(self.mount)
+        self.files.encode_next(self.mount, self.random)
 
 
 class ReadEncoded(ParityAction):
     def act(self):
-        with self.files.lock:
-            self.files.compare(self.mount, self.any_name())
+        self.files.compare(self.mount, self.random.choice(self.files.encoded_names(self.mount, self.random)))
 
 
 class ChangeEncoded(ParityAction):
@@ -139,7 +130,9 @@ class ChangeEncoded(ParityAction):
     share = 0.7
 
     def act(self):
-        name, clone = self.take(), self.files.path(self.mount, f"clone{next(self.run.numbers)}")
+        name = self.random.choice(self.files.encoded_names(self.mount, self.random))
+        self.files.names.remove(name)  # If its change fails, it stays unlisted.
+        clone = self.files.path(self.mount, f"clone{next(self.run.numbers)}")
         path, model = self.files.path(self.mount, name), self.files.model(name)
         execute("tfs", "clone", path, clone)
         execute("cp", "--sparse=always", model, self.files.model(clone.name))
@@ -150,7 +143,7 @@ class ChangeEncoded(ParityAction):
                 execute(*command(each))
                 execute("sync", each)
         self.files.compare(self.mount, name)
-        self.give_back(name)
+        self.files.names.append(name)
         self.files.compare(self.mount, clone.name)
         self.files.model(clone.name).unlink()
         execute("rm", clone)
@@ -169,52 +162,54 @@ class ChangeEncoded(ParityAction):
 
 
 class ParityFault(DiskFault):
+    """It hits two OSTs that have fragments of one file."""
+
     share = 0.6
     needs = ()
     osts_min = OSTS
 
-    @contextlib.contextmanager
-    def two_osts(self):
-        with self.claim(self.cluster.osts) as first, self.claim(self.cluster.osts) as second:
-            yield first, second
+    def perform(self):
+        self.files = self.run.encoded
+        with self.files.claim(self.random) as self.mount:
+            self.names = self.files.encoded_names(self.mount, self.random)
+            holders = sorted(ost for ost in self.cluster.osts if self.fragments(ost, self.names[0]))
+            with self.claim(holders) as first, self.claim(holders) as second:
+                self.hit((first, second))
+
+    def hit(self, osts):
+        raise NotImplementedError
+
+    def fragments(self, ost, name):
+        path = self.files.path(self.mount, name)
+        generation = int(re.match(rb"generation=(\d+)", os.getxattr(path, "trainfs.layout"))[1])
+        return list(self.cluster.dir.glob(f"{ost}/objects/*/*/{path.stat().st_ino:016x}{generation:08x}*"))
+
+    def compare_all(self):
+        for name in self.names:
+            self.files.compare(self.mount, name)
 
 
 class TwoOstsDown(ParityFault):
     destroys_data = False
 
-    def perform(self):
-        files = self.run.encoded
-        # The mount comes first: an action on it may need these OSTs.
-        with self.claim(files.mounts()) as mount, files.lock, self.two_osts() as osts:
-            if not (names := [name for name in files.names if files.is_encoded(mount, name)]):
-                raise Incomplete
-            self.say(" and ".join(osts))
-            for ost in osts:
-                self.cluster.stop(ost, self.random.choice(("stop", "kill")))
-            for name in names:
-                files.compare(mount, name)
-            self.cluster.start(*osts)
+    def hit(self, osts):
+        self.say(" and ".join(osts))
+        for ost in osts:
+            self.cluster.stop(ost, self.random.choice(("stop", "kill")))
+        self.compare_all()
+        self.cluster.start(*osts)
 
 
 class DamageFragments(ParityFault):
-    """Two OSTs have shortened, emptied or corrupt fragments."""
-
-    def perform(self):
-        with self.two_osts() as osts:
-            paths = [path for ost in osts for path in self.cluster.objects(ost) if path.name[26:28] != "00"]
-            if not paths:
-                raise Incomplete
-            for path in paths:
-                with contextlib.suppress(FileNotFoundError):
-                    self.damage(path)
-        self.run.encoded.compare_all(self.random)
+    def hit(self, osts):
+        for path in [path for ost in osts for name in self.names for path in self.fragments(ost, name)]:
+            with contextlib.suppress(FileNotFoundError):  # Its member has moved.
+                self.damage(path)
+        self.compare_all()
         for ost in osts:
             self.scrub(ost)
 
     def damage(self, path):
-        """It spares a fragment that is being written: the end of such a file could be a hole."""
-        if not self.is_of_listed_file(path):
-            return
         offset = self.random.randrange(max(1, path.stat().st_size - 4))
         how = self.random.choice(("shortens", "empties", "corrupts"))
         self.say(f"{how} {path.parents[3].name}/{path.name}, offset {offset}")
@@ -224,15 +219,6 @@ class DamageFragments(ParityFault):
             else:
                 file.truncate(offset if how == "shortens" else 0)
         self.run.counts[DAMAGED] += 1
-
-    def is_of_listed_file(self, fragment):
-        files = self.run.encoded
-        for name in list(files.names):
-            path = files.path(files.mounts()[0], name)
-            generation = os.getxattr(path, "trainfs.layout").split(b"\n")[0].split(b"=")[1]
-            if fragment.name.startswith(f"{path.stat().st_ino:016x}{int(generation):08x}"):
-                return True
-        return False
 
 
 class PowerCutAfterEncoding(SiteFault):

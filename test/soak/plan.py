@@ -78,8 +78,6 @@ class Plan:
         drawn = self.random("osts").choice(OST_COUNTS)
         self.osts = options.osts or max([drawn, *(kind.osts_min for kind in self.required)])
         allowed = [kind for kind in allowed if self.mdts >= kind.mdts_min and self.osts >= kind.osts_min]
-        if any(kind.__module__ == parity.__name__ for kind in self.required):
-            self.required.add(parity.Encode)  # The others need its files.
         self.kinds = self.required | {kind for kind in allowed if self.random(kind.name).random() < kind.share}
         self._protect_single_copies(options.forced, allowed)
         spare = [kind for kind in Mount.kinds() if kind in allowed and kind not in self.kinds]
