@@ -70,7 +70,11 @@ Attributes InodeState::withUnreported(Attributes result) const {
   // cp(1) reads its holes. So it is what was written here, or else as if there were none.
   bool measured = result.usedBytes != 0 && !(allocation.isDense() && unreported.endBytes != 0);
   if (measured || !hasOrCreatesObjects(*this)) return result;
-  result.usedBytes = std::max(result.usedBytes, allocation.estimate(result.sizeBytes));
+  // Encoding creates all objects, also for a file that is one hole. It gets a block rather than
+  // none, in case it has data that its writer could not measure.
+  const uint64_t guess =
+      layout->isEncoded() ? kAllocationBytes : allocation.estimate(result.sizeBytes);
+  result.usedBytes = std::max(result.usedBytes, guess);
   return result;
 }
 

@@ -79,6 +79,10 @@ for offset in "${offsets_mib[@]}"; do cmp -n 4M -i "0:${offset}M" piece "$mnt/sp
 cmp -n 8M -i 0:4M /dev/zero "$mnt/sparse"
 expect $((64 * mib)) python3 -c 'import os, sys; print(os.lseek(os.open(sys.argv[1], 0), 4 << 20, os.SEEK_DATA))' "$mnt/sparse"
 rm "$mnt/sparse"
+truncate -s 64M "$mnt/hole"
+expect "1 0 0" summary --parity 4+2 "$mnt/hole"
+expect 8 stat -c %b "$mnt/hole" # One block of 4 KiB
+rm "$mnt/hole"
 
 echo "-- refusals"
 put 18M wide
