@@ -12,12 +12,17 @@ namespace {
 
 constexpr size_t kChainsNamedMax = 5;
 
-// The OST has been declared lost, or a new disk has replaced it and is not rebuilt yet.
-bool hasLostItsData(const ClusterStatus& status, const ChainMember& member) {
-  const auto* ost = findOst(status, member.ost);
-  if (ost != nullptr && isLost(status, *ost)) return true;
+// A new disk has replaced the OST's at some time, and the member awaits a rebuild.
+bool seemsReplaced(const ClusterStatus& status, const ChainMember& member) {
   return !member.complete && !member.serves() &&
          std::ranges::count(status.config.lostTargets, member.ost, &LostTarget::index) != 0;
+}
+
+// A recovered MDT0 marks all members like this until they report. That says nothing about disks.
+bool looksSuspended(const ChainRow& row) {
+  return std::ranges::all_of(row.members, [](const ChainMember& member) {
+    return member.isNew && !member.complete && !member.getsChanges();
+  });
 }
 
 // It is the target of an unfinished member move. Any other new member may still have its fragments:
@@ -45,9 +50,18 @@ int marginOf(const ClusterStatus& status, const ChainRow& row, const std::set<ui
 
 bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
                     const std::set<uint32_t>& alsoLost) {
+  const auto isGone = [&](const ChainMember& member) {
+    const auto* ost = findOst(status, member.ost);
+    return alsoLost.contains(member.ost) || (ost != nullptr && isLost(status, *ost));
+  };
+  // A group without a lost OST serves what its disks still have once they are all up. Until then,
+  // a replacement long ago is no evidence against them.
+  const bool mayRecover =
+      row.isGroup() && (looksSuspended(row) || std::ranges::none_of(row.members, isGone));
   std::set<uint32_t> fragments;
   for (const auto& member : row.members) {
-    if (alsoLost.contains(member.ost) || hasLostItsData(status, member)) continue;
+    if (isGone(member)) continue;
+    if (!mayRecover && (member.isNew || !row.isGroup()) && seemsReplaced(status, member)) continue;
     if (!isUnfinishedSuccessor(row, member)) fragments.insert(member.fragment);
   }
   return fragments.size() < (row.isGroup() ? codeOf(row.id).data : 1U);

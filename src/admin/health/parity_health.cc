@@ -65,9 +65,10 @@ void ParityDiagnosis::checkOutages() {
     add(Severity::kNotice, "parity_lost",
         causeOf(groups, "have lost more fragments than their parity can replace"),
         "reads of their files fail with EIO",
-        fmt::format("if a lost disk still works: tfs ost found OST {}; otherwise remove or restore "
-                    "the files: tfs find {} -type f -lost",
-                    source_, path_));
+        fmt::format("if a lost disk still works: tfs ost found OST {}; otherwise list the files to "
+                    "restore before you replace a disk: tfs find {} -type f -lost; afterwards "
+                    "use: tfs fsck {}",
+                    source_, path_, path_));
 }
 
 void ParityDiagnosis::checkMargins() {

@@ -21,18 +21,23 @@ void ReplicaTable::takeGroupRow(const ChainRow& row) {
   if (row.epoch <= chain.route.head().epoch) return;
   chain.members.clear();
   chain.holders.clear();
+  const auto hasData = [](const ChainMember& member) {
+    return member.serves() || member.complete || !member.isNew;
+  };
+  // A recovered MDT0 marks all members as new until they report, so any of them may have its data.
+  const bool isSuspended = std::ranges::none_of(row.members, hasData);
   for (const ChainMember& member : row.members) {
     if (member.fragment >= codeOf(row.id).fragments()) continue;
     chain.members.push_back(&ostAt(member.ost));
     chain.holders.push_back({.ost = chain.members.back(),
                              .fragment = member.fragment,
                              .serves = member.serves(),
-                             .hasData = member.serves() || member.complete || !member.isNew});
+                             .hasData = isSuspended || hasData(member)});
   }
   chain.route.head_.store({.ost = kNoHead, .epoch = row.epoch}, std::memory_order_release);
 }
 
-// A new member counts as lost: its rebuild needs the same blocks as a degraded read.
+// A member without data counts as lost: its rebuild needs the same blocks as a degraded read.
 FragmentState ReplicaTable::stateOf(uint16_t mdt, const Holder& holder) {
   const OstView view = holder.ost->in(mdt);
   if (view.lost || !holder.hasData) return FragmentState::kLost;

@@ -77,6 +77,30 @@ TEST_CASE("members that have not reported since a recovery are not lost") {
   CHECK(findingsOf(status) == "2:parity_unavailable");
 }
 
+TEST_CASE("disks that were replaced long ago do not make a group lost") {
+  auto status = encodedCluster();
+  auto& row = status.chains[0];
+  const auto makeNew = [&row](uint8_t ost) {
+    row.members[ost] = {.ost = ost, .state = MemberState::kOffline, .isNew = true, .fragment = ost};
+  };
+  for (uint8_t ost = 0; ost < 6; ++ost)
+    status.config.lostTargets.push_back({.index = ost, .uuid = "the former disk"});
+  for (uint8_t ost = 0; ost < 3; ++ost) {
+    status.osts[ost].active = false;
+    makeNew(ost);
+  }
+  SECTION("a recovered MDT0 has suspended the row") {
+    for (uint8_t ost = 3; ost < 6; ++ost) makeNew(ost);
+    CHECK(findingsOf(status) == "2:parity_unavailable");
+    CHECK(!isBeyondRepair(status, row, {0, 1}));
+    CHECK(isBeyondRepair(status, row, {0, 1, 2}));
+  }
+  SECTION("new members count only together with a lost OST") {
+    CHECK(findingsOf(status) == "2:parity_unavailable");
+    CHECK(isBeyondRepair(status, row, {0}));
+  }
+}
+
 TEST_CASE("only the successor of a missing fragment counts as a rebuild") {
   auto status = encodedCluster();
   addSuccessor(status, 0, 6);
