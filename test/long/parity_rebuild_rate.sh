@@ -29,6 +29,7 @@ measure() { # OSTS: writes KiB per second to $top/OSTS.rate.
   take_down 0
   "$tfs" ost lost 0 "$mnt"
   began=${EPOCHREALTIME/./}
+  # shellcheck disable=SC2317 # until_true calls it.
   is_rebuilt() { sleep 0.2 && [ "$(group_states)" = healthy ] && [ "$(all_fragments 0 | wc -l)" = "$count" ]; }
   until_true 1200 is_rebuilt
   echo $((lost_bytes * 1000000 / 1024 / (${EPOCHREALTIME/./} - began))) >"$top/$1.rate"

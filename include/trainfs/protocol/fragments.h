@@ -37,7 +37,7 @@ inline std::string codeName(ParityCode code) {
 inline std::optional<ParityCode> parseCode(std::string_view text) {
   ParityCode code;
   const char* const end = text.data() + text.size();
-  const auto data = std::from_chars(text.data(), end, code.data);
+  const auto data = std::from_chars(text.data(), end, code.data);  // NOLINT(*-stringview-data-*)
   if (data.ec != std::errc() || data.ptr == end || *data.ptr != '+') return std::nullopt;
   const auto parity = std::from_chars(data.ptr + 1, end, code.parity);
   if (parity.ec != std::errc() || parity.ptr != end || !code.isValid()) return std::nullopt;

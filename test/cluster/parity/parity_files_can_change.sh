@@ -9,7 +9,7 @@ short_form_without mds-replicas manager # More servers would slow the short form
 . "$ROOT/test/lib/harness/trash.sh"
 start_nodes 7
 "$tfs" setstripe -c 2 -S 256K --copies 3 "$mnt"
-head -c 1M /dev/urandom >patch
+head -c 1M /dev/urandom >./patch
 
 # Each takes a path.
 append() { cat patch >>"$1"; }

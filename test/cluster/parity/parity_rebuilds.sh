@@ -96,13 +96,13 @@ count_replicas() { find "$cluster"/ost*/objects -type f -name '*00????' | wc -l;
 expect_soon 0 count_replicas
 inode=$(printf %016x "$(stat -c %i "$mnt/file1")")
 other_names() { fragment_names | grep -v "^$inode" | md5sum; }
-wanted=$(other_names) before=$(stored_bytes)
+names_before=$(other_names) before=$(stored_bytes)
 read -r first second third <<<"$(holders file1 0 1 4)"
 take_down "$first" "$second" "$third"
 for number in 1 4; do rm "$(fragment_file file1 $number)"; done
 bring_up "$second" "$third"
 replace_disk "$first"
-others_are_stored() { [ "$(other_names)" = "$wanted" ]; }
+others_are_stored() { [ "$(other_names)" = "$names_before" ]; }
 until_true 300 others_are_stored
 expect_soon healthy group_states
 within "stored" "$(stored_bytes)" "$before" 80 110

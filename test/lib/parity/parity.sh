@@ -1,6 +1,6 @@
 # Helpers for the tests of erasure coding. Source this after test/cluster/lib.sh.
 # A NAME is a path below $mnt, as for `put`.
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash disable=SC2034,SC2154
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 mib=$((1 << 20))
@@ -83,6 +83,7 @@ save_fragments() {
   mkdir "$WORK/saved"
   all_fragments | xargs cp -t "$WORK/saved"
 }
+# shellcheck disable=SC2120 # The argument is optional.
 await_saved_fragments() {
   local end=$((SECONDS + $(scaled 120)))
   until has_saved_fragments "$@" >"$WORK/differences" 2>&1; do

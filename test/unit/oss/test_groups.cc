@@ -228,9 +228,9 @@ TEST_CASE("a scrub repairs wrong parity that matches its own checksums", "[oss][
   const auto other = std::span(f.fragments[5]).first(kMiB);
   const auto sums = sumsOf(0, Bytes(other.begin(), other.end()));
   const std::atomic<bool> ended{false};
-  auto writing = f.nodes[4]->groups.write(kTestGroup, GroupFixture::id(4), 0, other, sums.data(),
-                                          Admission(ended));
-  REQUIRE(f.wait(std::move(writing)).ok());
+  const auto written = f.wait(f.nodes[4]->groups.write(kTestGroup, GroupFixture::id(4), 0, other,
+                                                       sums.data(), Admission(ended)));
+  REQUIRE(written.ok());
   f.sealAll();
   REQUIRE_FALSE(f.readsRight(4, 4));
   CHECK(f.wait(f.nodes[4]->groups.compare(kTestGroup, GroupFixture::id(4))).ok());

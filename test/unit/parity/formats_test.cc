@@ -17,7 +17,7 @@ constexpr ParityCode kCode{.data = 4, .parity = 2};
 
 ChainRow wholeGroup() {
   ChainRow row{.id = parityGroup(kCode, 17), .epoch = 1};
-  for (uint8_t i = 0; i < kCode.fragments(); ++i)
+  for (uint8_t i = 0; i < kCode.data + kCode.parity; ++i)
     row.members.push_back({.ost = 10U + i, .state = MemberState::kServing, .fragment = i});
   return row;
 }
