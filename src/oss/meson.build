@@ -28,7 +28,7 @@ oss_chain_lib = static_library('oss_chain',
   include_directories: includes, dependencies: base)
 oss_parity_lib = static_library('oss_parity',
   'parity/checksum_table.cc', 'parity/fragment_rebuild.cc', 'parity/fragment_repair.cc', 'parity/fragment_sources.cc',
-  'parity/group_member.cc', 'parity/groups.cc', 'parity/groups_upkeep.cc',
+  'parity/fragment_release.cc', 'parity/group_member.cc', 'parity/groups.cc', 'parity/groups_upkeep.cc',
   include_directories: includes, dependencies: [base, parity])
 oss_peer_lib = static_library('oss_peer',
   'peer/peer_client.cc', 'peer/peer_frame.cc', 'peer/peer_link.cc', 'peer/peer_reader.cc', 'peer/peer_server.cc',

@@ -19,13 +19,14 @@
 namespace trainfs::oss {
 
 enum class Mark : uint8_t {
-  kObject = 'b',  // it belongs to the chain
-  kOpen = 'o',    // its replicas may differ
-  kOwed = 'w',    // an absent member may lack its last change, or its removal. Of a fragment: a
-                  // rebuild or repair is changing it.
-  kSealed = 's',  // only of a fragment: it is complete and durable, and never changes
-  kServed = 'v',  // of no object; see noteServed()
-  kCursor = 'r',  // of no object; see storeCursor()
+  kObject = 'b',   // it belongs to the chain
+  kOpen = 'o',     // its replicas may differ
+  kOwed = 'w',     // an absent member may lack its last change, or its removal. Of a fragment: a
+                   // rebuild or repair is changing it.
+  kSealed = 's',   // only of a fragment: it is complete and durable, and never changes
+  kDamaged = 'd',  // only of a fragment: it may have blocks that could not be recovered
+  kServed = 'v',   // of no object; see noteServed()
+  kCursor = 'r',   // of no object; see storeCursor()
 };
 
 class ChainMarks {

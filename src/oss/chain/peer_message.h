@@ -81,6 +81,10 @@ inline constexpr uint8_t kPeerServedEarlier = 2;
 inline constexpr uint8_t kPeerProven = 1;
 // Only in kProbe replies: on some member, a write of the range takes space because of a clone.
 inline constexpr uint8_t kPeerShares = 1;
+// Only in kFragmentChecksums: the sender wants to delete its copy of the fragment.
+inline constexpr uint8_t kPeerReleases = 1;
+// Only in the replies to that operation: the fragment has Mark::kDamaged, or is being rebuilt.
+inline constexpr uint8_t kPeerDamaged = 4;
 
 struct PeerRequest {
   PeerOp op = PeerOp::kProbe;
@@ -115,6 +119,7 @@ struct PeerReply {
   std::vector<std::byte> data;
 
   bool exists() const { return (flags & kPeerExists) != 0; }
+  bool isDamaged() const { return (flags & kPeerDamaged) != 0; }
   bool lost() const { return (flags & kPeerLost) != 0; }
 };
 

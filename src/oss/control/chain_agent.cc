@@ -85,6 +85,7 @@ void ChainAgent::describe(rpc::OstRegistration::Builder registration) {
 }
 
 void ChainAgent::fillStats(rpc::OstStats::Builder stats) {
+  scrubber_.addCorrupt(ost_.chains.takeCorrupt());
   encodeScrub(scrubber_.status(), stats.initScrub());
   auto epochs = ost_.chains.epochs();
   std::erase_if(epochs, [](const auto& epoch) { return !epoch->resyncs(); });

@@ -1,8 +1,11 @@
 #include "oss/control/scrubber.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <exception>
+#include <utility>
+#include <vector>
 
 #include "base/small_file.h"
 #include "oss/control/scrub_pass.h"
@@ -10,6 +13,22 @@
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::oss {
+
+namespace {
+
+constexpr size_t kAddedCorruptMax = 1024;
+
+ScrubStatus withCorrupt(ScrubStatus status, const std::vector<ObjectId>& objects) {
+  for (const ObjectId& object : objects) {
+    if (std::ranges::count(status.corruptObjects, object) > 0) continue;
+    ++status.corrupt;
+    if (status.corruptObjects.size() < ScrubStatus::kCorruptObjectsMax)
+      status.corruptObjects.push_back(object);
+  }
+  return status;
+}
+
+}  // namespace
 
 Scrubber::Scrubber(Ost& ost, Workers workers)
     : ost_(ost),
@@ -38,7 +57,17 @@ void Scrubber::start() {
 
 ScrubStatus Scrubber::status() const {
   const MutexLock lock(mutex_);
-  return record_.status;
+  return withCorrupt(record_.status, added_);
+}
+
+void Scrubber::addCorrupt(const std::vector<ObjectId>& objects) {
+  const MutexLock lock(mutex_);
+  if (!record_.status.running) {
+    record_.status = withCorrupt(record_.status, objects);
+    return;
+  }
+  for (const ObjectId& object : objects)
+    if (added_.size() < kAddedCorruptMax) added_.push_back(object);
 }
 
 void Scrubber::run(const std::stop_token& stop) {
@@ -116,6 +145,7 @@ void Scrubber::progress(const ScrubRecord& now) {
 
 ScrubStatus Scrubber::finish() {
   const MutexLock lock(mutex_);
+  record_.status = withCorrupt(record_.status, std::exchange(added_, {}));
   record_.status.running = false;
   record_.status.finishedSeconds = nowSeconds();
   record_.status.objectsTotal = record_.status.objectsDone;

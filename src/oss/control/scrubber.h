@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "oss/control/scrub_record.h"
 #include "oss/control/upkeep.h"
@@ -34,6 +35,8 @@ class Scrubber {
   // Starts a pass, unless one is running. status().running is true when it returns.
   void start();
   ScrubStatus status() const;
+  // Counts objects that were found corrupt in another way, until the next pass begins.
+  void addCorrupt(const std::vector<ObjectId>& objects);
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -66,6 +69,7 @@ class Scrubber {
   mutable Mutex mutex_;
   std::condition_variable_any wake_;
   ScrubRecord record_ GUARDED_BY(mutex_);
+  std::vector<ObjectId> added_ GUARDED_BY(mutex_);  // during this pass, which owns record_.status
   uint64_t intervalSeconds_ GUARDED_BY(mutex_) = 0;
   bool enabled_ GUARDED_BY(mutex_) = false;
   std::jthread thread_;  // last: it uses the rest

@@ -56,8 +56,10 @@ Task<Result<bool>> FragmentRepair::replace() {
     status = co_await writeSegment(segmentOf(sources_.shape(), first));
   if (status) status = mayContinue();
   if (!status) co_return status.error();
-  status = co_await member_.seal(group_, fragment_);
+  status = co_await member_.setDamaged(group_, fragment_, lostBlocks_ > 0);
+  if (status) status = co_await member_.seal(group_, fragment_);
   if (!status) co_return localFailure(status.error());
+  if (lostBlocks_ > 0) member_.board.noteCorrupt(fragment_);
   isChanged_ = true;
   if (epoch_.serves())
     spdlog::warn("{}: group {}: fragment {} was missing or unusable, and has been rebuilt",

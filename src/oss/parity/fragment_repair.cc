@@ -77,6 +77,16 @@ Result<bool> FragmentRepair::outcome() const {
   return isChanged_;
 }
 
+// The mark makes former members keep their copies.
+Task<Result<bool>> FragmentRepair::conclude(bool hasCheckedAll) {
+  const bool isDamaged = isIncomplete_ || lostBlocks_ > 0;
+  if (isDamaged || hasCheckedAll) {
+    const Status marked = co_await member_.setDamaged(group_, fragment_, isDamaged);
+    if (!marked) co_return localFailure(marked.error());
+  }
+  co_return outcome();
+}
+
 void FragmentRepair::noteLost(uint64_t block) {
   ++member_.board.statistics.unrepairedBlocks;
   if (lostBlocks_++ > 0) return;
@@ -97,7 +107,9 @@ Task<Result<bool>> FragmentRepair::repair(std::vector<BlockRange> ranges) {
   const auto usable = co_await findSourcesIfUsable();
   if (!usable) co_return usable;
   if (!*usable) co_return co_await replace();
+  bool checksAll = false;
   for (BlockRange range : ranges) {
+    checksAll = checksAll || (range.first == 0 && range.end >= blocksOf(lengthBytes()));
     range.end = std::min(range.end, blocksOf(lengthBytes()));
     for (uint64_t first = range.first / kFragmentWindowBlocks * kFragmentWindowBlocks;
          !range.empty() && first < range.end; first += kFragmentWindowBlocks) {
@@ -106,7 +118,7 @@ Task<Result<bool>> FragmentRepair::repair(std::vector<BlockRange> ranges) {
       if (auto status = co_await repairWindow(first, *corrupt); !status) co_return status.error();
     }
   }
-  co_return outcome();
+  co_return co_await conclude(checksAll);
 }
 
 Task<Result<bool>> FragmentRepair::compare() {
@@ -133,7 +145,7 @@ Task<Result<bool>> FragmentRepair::compare() {
     }
     co_await sources_.pace();
   }
-  co_return outcome();
+  co_return co_await conclude(/*hasCheckedAll=*/false);
 }
 
 // Of the window that begins with block `first`, within `range`.
@@ -199,7 +211,8 @@ Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
   std::vector<std::byte> decoded(kBlockBytes);
   for (const uint64_t block : candidates) {
     if (auto status = mayContinue(); !status) co_return status;
-    const BlockMask got = co_await sources_.recover(*table_, block, 1, decoded);
+    const BlockMask got =
+        co_await sources_.recover(*table_, block, 1, decoded, /*withFormer=*/false);
     co_await sources_.pace();
     if (got != 0 && parity::contentChecksum(decoded.data()) != (*own)[block - segment.first])
       blocks.push_back(block);

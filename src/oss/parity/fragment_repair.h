@@ -49,6 +49,7 @@ class FragmentRepair {
   Task<Result<bool>> isUsable();
   Task<Result<bool>> findSourcesIfUsable();
   Result<bool> outcome() const;
+  Task<Result<bool>> conclude(bool hasCheckedAll);
   void noteLost(uint64_t block);
 
   // -- fragment_rebuild.cc: the whole fragment --

@@ -32,7 +32,8 @@ Task<std::vector<PeerReply>> FragmentSources::ask(const Holders& holders, PeerRe
     const PeerReply& reply = replies[i];
     // A fragment that has gone since find() is being destroyed or repaired.
     const bool hasGone = reply.error == 0 && !reply.exists() && shape_.has_value();
-    if (hasGone || (reply.error != 0 && reply.error != EIO)) silent_ |= 1U << holders[i].fragment;
+    if (!holders[i].isFormer && (hasGone || (reply.error != 0 && reply.error != EIO)))
+      silent_ |= 1U << holders[i].fragment;
     if (reply.data.empty() || isOwn(holders[i])) continue;
     readBytes_ += reply.data.size();
     const auto pause = std::max(reply.pause, member_.board.pace(reply.data.size()));
@@ -58,6 +59,7 @@ bool FragmentSources::includesOwn() const {
 Task<Status> FragmentSources::find(bool withOwn) {
   shape_.reset();
   holders_.clear();
+  former_.reset();
   silent_ = 0;
   Holders asked;
   for (const ChainMember& member : epoch_.row.members) {
@@ -74,33 +76,75 @@ Task<Status> FragmentSources::find(bool withOwn) {
     return reply.error == 0 && !reply.exists() && reply.value == kFragmentIsBeingEncoded;
   });
 
-  std::vector<std::optional<FragmentShape>> shapes(asked.size());
+  const std::vector<Witness> witnesses = witnessesOf(asked, replies);
+  const uint32_t agreeing = chooseShape(witnesses);
+  // Former members alone must not bring back an object that has been destroyed.
+  if (!shape_ && !witnesses.empty()) {
+    co_await findFormer();
+    std::vector<Witness> all = witnesses;
+    all.insert(all.end(), former_->begin(), former_->end());
+    chooseShape(all);
+  }
+  if (!shape_) {
+    const bool mayExist =
+        ((silent_ >> epoch_.fragment) & 1U) != 0 || std::popcount(agreeing | silent_) >= code_.data;
+    co_return Errno(mayExist ? EAGAIN : ENOENT);
+  }
+  for (const Witness& witness : witnesses)
+    if (witness.shape == shape_) holders_.push_back(witness.holder);
+  co_return Done{};
+}
+
+std::vector<FragmentSources::Witness> FragmentSources::witnessesOf(
+    const Holders& asked, const std::vector<PeerReply>& replies) const {
+  std::vector<Witness> witnesses;
+  for (size_t i = 0; i < asked.size(); ++i) {
+    if (replies[i].error != 0 || !replies[i].exists()) continue;
+    if (const auto shape =
+            FragmentShape::ofFragment(code_, asked[i].fragment, replies[i].sizeBytes))
+      witnesses.push_back({.holder = asked[i], .shape = *shape});
+  }
+  return witnesses;
+}
+
+// Returns a bit for each fragment of the largest set that agrees.
+uint32_t FragmentSources::chooseShape(const std::vector<Witness>& witnesses) {
   std::map<uint64_t, uint32_t> votes;  // by the number of rows: a bit for each fragment
   std::optional<FragmentShape> best, ofSameFragment;
   uint32_t bestVotes = 0;
-  for (size_t i = 0; i < asked.size(); ++i) {
-    if (replies[i].error != 0 || !replies[i].exists()) continue;
-    shapes[i] = FragmentShape::ofFragment(code_, asked[i].fragment, replies[i].sizeBytes);
-    if (!shapes[i]) continue;
-    uint32_t& agreeing = votes[shapes[i]->rows()];
-    agreeing |= 1U << asked[i].fragment;
+  for (const auto& [holder, shape] : witnesses) {
+    uint32_t& agreeing = votes[shape.rows()];
+    agreeing |= 1U << holder.fragment;
     if (std::popcount(agreeing) > std::popcount(bestVotes)) {
-      best = shapes[i];
+      best = shape;
       bestVotes = agreeing;
     }
-    if (asked[i].fragment == epoch_.fragment && (!ofSameFragment || isOwn(asked[i])))
-      ofSameFragment = shapes[i];
+    if (holder.fragment == epoch_.fragment && (!ofSameFragment || isOwn(holder)))
+      ofSameFragment = shape;
   }
   isConfirmed_ = std::popcount(bestVotes) >= code_.data;
   shape_ = isConfirmed_ ? best : ofSameFragment;
-  if (!shape_) {
-    const bool mayExist = ((silent_ >> epoch_.fragment) & 1U) != 0 ||
-                          std::popcount(bestVotes | silent_) >= code_.data;
-    co_return Errno(mayExist ? EAGAIN : ENOENT);
-  }
-  for (size_t i = 0; i < asked.size(); ++i)
-    if (shapes[i] == shape_) holders_.push_back(asked[i]);
-  co_return Done{};
+  return bestVotes;
+}
+
+// The row does not say which fragments they had. Several windows may run this at once.
+Task<> FragmentSources::findFormer() {
+  if (former_) co_return;
+  Holders asked;
+  for (const uint32_t ost : epoch_.row.former)
+    for (uint32_t i = 0; i < code_.fragments(); ++i)
+      asked.push_back({.ost = ost, .fragment = i, .isFormer = true});
+  const PeerRequest request{.op = PeerOp::kFragmentChecksums};
+  const auto replies = co_await ask(asked, request);
+  former_ = witnessesOf(asked, replies);
+}
+
+Task<FragmentSources::Holders> FragmentSources::formerHolders() {
+  co_await findFormer();
+  Holders holders;
+  for (const Witness& witness : *former_)
+    if (witness.shape == shape_) holders.push_back(witness.holder);
+  co_return holders;
 }
 
 Task<std::vector<FetchedBlocks>> FragmentSources::fetch(const Holders& holders, uint64_t first,
@@ -113,7 +157,7 @@ Task<std::vector<FetchedBlocks>> FragmentSources::fetch(const Holders& holders, 
     if (replies[i].error != 0) continue;
     if (auto blocks = FetchedBlocks::of(std::move(replies[i])))
       fetched[i] = std::move(*blocks);
-    else
+    else if (!holders[i].isFormer)
       silent_ |= 1U << holders[i].fragment;  // corrupt in transit
   }
   co_return fetched;
@@ -121,8 +165,7 @@ Task<std::vector<FetchedBlocks>> FragmentSources::fetch(const Holders& holders, 
 
 // ---- checksums ----
 
-Task<> FragmentSources::addStoredChecksums(ChecksumTable& stored) {
-  Holders holders = holders_;
+Task<> FragmentSources::addStoredChecksums(Holders holders, ChecksumTable& stored) {
   std::erase_if(holders, [this](const Holder& holder) { return holder.fragment >= code_.data; });
   const BlockRange blocks = stored.blocks();
   for (uint64_t first = blocks.first; first < blocks.end; first += kFragmentChecksumsMax) {
@@ -132,15 +175,26 @@ Task<> FragmentSources::addStoredChecksums(ChecksumTable& stored) {
     const auto replies = co_await ask(holders, request);
     for (size_t i = 0; i < holders.size(); ++i) {
       if (replies[i].error != 0 || replies[i].words.size() != count) continue;
-      for (uint64_t block = 0; block < count; ++block)
-        stored.at(first + block)[holders[i].fragment] = replies[i].words[block];
+      for (uint64_t block = 0; block < count; ++block) {
+        uint64_t& word = stored.at(first + block)[holders[i].fragment];
+        if (!holders[i].isFormer || word == kUnknownChecksum) word = replies[i].words[block];
+      }
     }
   }
 }
 
-// Holes are skipped on the word of this table, so it does not rest on a single witness.
 Task<ChecksumTable> FragmentSources::table(BlockRange segment) {
-  Holders holders = holders_;
+  ChecksumTable found = co_await tableOf(holders_, segment);
+  if (std::ranges::count(found.words(), kUnknownChecksum) == 0) co_return std::move(found);
+  Holders all = co_await formerHolders();
+  if (all.empty()) co_return std::move(found);
+  all.insert(all.begin(), holders_.begin(), holders_.end());
+  co_return co_await tableOf(all, segment);
+}
+
+// Holes are skipped on the word of this table, so it does not rest on a single witness.
+Task<ChecksumTable> FragmentSources::tableOf(const Holders& all, BlockRange segment) {
+  Holders holders = all;
   std::erase_if(holders, [this](const Holder& holder) { return holder.fragment < code_.data; });
   ChecksumTable stored(code_, segment);
   const uint64_t bytes = stored.words().size_bytes(), blocks = blocksOf(bytes);
@@ -154,29 +208,30 @@ Task<ChecksumTable> FragmentSources::table(BlockRange segment) {
         std::memcpy(&memory[at], block, std::min(kBlockBytes, bytes - at));
   }
   if (ChecksumTable::areUnanimous(tables)) co_return std::move(tables.front());
-  co_await addStoredChecksums(stored);
+  co_await addStoredChecksums(all, stored);
   co_return ChecksumTable::merge(tables, std::move(stored));
 }
 
 // ---- blocks ----
 
-Task<BlockMask> FragmentSources::copy(const ChecksumTable& table, uint64_t first, BlockMask wanted,
-                                      std::span<std::byte> window) {
-  Holders same = holders_;
+Task<BlockMask> FragmentSources::copy(Holders same, const ChecksumTable& table, uint64_t first,
+                                      BlockMask wanted, std::span<std::byte> window) {
   std::erase_if(same, [this](const Holder& holder) {
     return holder.fragment != epoch_.fragment || isOwn(holder);
   });
-  if (same.empty()) co_return 0;
+  if (same.empty() || wanted == 0) co_return 0;
   const auto fetched = co_await fetch(same, first, wanted);
   BlockMask copied = 0;
-  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
-    const std::byte* block = fetched.front().at(i);
-    if (!hasBlock(wanted, i) || block == nullptr) continue;
-    const uint64_t expected =
-        epoch_.fragment < code_.data ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
-    if (expected != kUnknownChecksum && expected != parity::contentChecksum(block)) continue;
-    std::memcpy(&window[i * kBlockBytes], block, kBlockBytes);
-    copied |= 1U << i;
+  for (const FetchedBlocks& blocks : fetched) {
+    for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+      const std::byte* block = blocks.at(i);
+      if (!hasBlock(wanted & ~copied, i) || block == nullptr) continue;
+      const uint64_t expected =
+          epoch_.fragment < code_.data ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
+      if (expected != kUnknownChecksum && expected != parity::contentChecksum(block)) continue;
+      std::memcpy(&window[i * kBlockBytes], block, kBlockBytes);
+      copied |= 1U << i;
+    }
   }
   co_return copied;
 }
@@ -191,18 +246,35 @@ bool FragmentSources::decode(const Fetched& fetched, std::span<const uint64_t> c
     else if (i < code_.data && checksums[i] == kNoDataChecksum)
       have.at(i) = blockOfZeros().data();
     else
-      have.at(i) = fetched.at(i).at(index);
+      for (const FetchedBlocks& blocks : fetched.at(i))
+        if (have.at(i) == nullptr) have.at(i) = blocks.at(index);
   }
   return recovery_.recover(std::span(have).first(code_.fragments()), checksums,
                            std::span(wanted).first(code_.fragments()));
 }
 
-// It reads K other fragments, and the rest only for the blocks that those do not give.
-Task<BlockMask> FragmentSources::recover(const ChecksumTable& table, uint64_t first,
-                                         BlockMask wanted, std::span<std::byte> window) {
-  BlockMask got = co_await copy(table, first, wanted, window);
+// Adds the blocks of `holders` to `fetched`, and returns those that it can then decode.
+Task<BlockMask> FragmentSources::decodeWith(const Holders& holders, Fetched& fetched,
+                                            const ChecksumTable& table, uint64_t first,
+                                            BlockMask wanted, std::span<std::byte> window) {
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
     if (hasBlock(wanted, i) && !table.isKnown(first + i)) wanted &= ~(1U << i);
+  BlockMask got = 0;
+  if (wanted == 0) co_return got;
+  auto blocks = co_await fetch(holders, first, wanted);
+  for (size_t i = 0; i < holders.size(); ++i)
+    fetched.at(holders[i].fragment).push_back(std::move(blocks[i]));
+  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
+    if (hasBlock(wanted, i) && decode(fetched, table.at(first + i), i, &window[i * kBlockBytes]))
+      got |= 1U << i;
+  co_return got;
+}
+
+// It reads K other fragments, and the rest only for the blocks that those do not give.
+Task<BlockMask> FragmentSources::recover(const ChecksumTable& table, uint64_t first,
+                                         BlockMask wanted, std::span<std::byte> window,
+                                         bool withFormer) {
+  BlockMask got = co_await copy(holders_, table, first, wanted, window);
   std::array<Holders, 2> rounds;
   uint32_t chosen = 0;
   for (const Holder& holder : holders_) {
@@ -212,19 +284,15 @@ Task<BlockMask> FragmentSources::recover(const ChecksumTable& table, uint64_t fi
     rounds.at(isFirst ? 0 : 1).push_back(holder);
   }
   Fetched fetched;
-  for (const Holders& holders : rounds) {
-    const BlockMask missing = wanted & ~got;
-    if (missing == 0) break;
-    auto blocks = co_await fetch(holders, first, missing);
-    for (size_t i = 0; i < holders.size(); ++i) {
-      // Of two members with one fragment, the second must not hide a block of the first.
-      FetchedBlocks& kept = fetched.at(holders[i].fragment);
-      if (kept.at(std::countr_zero(missing)) == nullptr) kept = std::move(blocks[i]);
-    }
-    for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
-      if (hasBlock(missing, i) && decode(fetched, table.at(first + i), i, &window[i * kBlockBytes]))
-        got |= 1U << i;
-  }
+  for (const Holders& holders : rounds)
+    got |= co_await decodeWith(holders, fetched, table, first, wanted & ~got, window);
+  if (got == wanted || !withFormer) co_return got;
+  Holders former = co_await formerHolders();
+  got |= co_await copy(former, table, first, wanted & ~got, window);
+  std::erase_if(former,
+                [this](const Holder& holder) { return holder.fragment == epoch_.fragment; });
+  if (!former.empty())
+    got |= co_await decodeWith(former, fetched, table, first, wanted & ~got, window);
   co_return got;
 }
 

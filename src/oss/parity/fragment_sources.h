@@ -36,9 +36,9 @@ class FragmentSources {
 
   Task<ChecksumTable> table(BlockRange segment);
   // Copies or decodes the wanted blocks of the window that begins with block `first`, each to its
-  // place in `window`. Returns those that it has got.
+  // place in `window`. Returns those that it has got. Former members are the last resort.
   Task<BlockMask> recover(const ChecksumTable& table, uint64_t first, BlockMask wanted,
-                          std::span<std::byte> window);
+                          std::span<std::byte> window, bool withFormer = true);
   // Waits for as long as the rebuild rate demands, here and at the sources.
   Task<> pace();
 
@@ -47,15 +47,28 @@ class FragmentSources {
  private:
   struct Holder {
     uint32_t ost = 0, fragment = 0;
+    bool isFormer = false;  // nothing waits for it
   };
   using Holders = std::vector<Holder>;
-  using Fetched = std::array<FetchedBlocks, kFragmentsMax>;  // by fragment
+  struct Witness {
+    Holder holder;
+    FragmentShape shape;
+  };
+  using Fetched = std::array<std::vector<FetchedBlocks>, kFragmentsMax>;  // by fragment
 
   bool isOwn(const Holder& holder) const { return holder.ost == epoch_.path[epoch_.position]; }
   Task<std::vector<PeerReply>> ask(const Holders& holders, PeerRequest request);
   Task<std::vector<FetchedBlocks>> fetch(const Holders& holders, uint64_t first, BlockMask wanted);
-  Task<> addStoredChecksums(ChecksumTable& stored);
-  Task<BlockMask> copy(const ChecksumTable& table, uint64_t first, BlockMask wanted,
+  std::vector<Witness> witnessesOf(const Holders& asked,
+                                   const std::vector<PeerReply>& replies) const;
+  Task<> findFormer();
+  Task<Holders> formerHolders();
+  uint32_t chooseShape(const std::vector<Witness>& witnesses);
+  Task<> addStoredChecksums(Holders holders, ChecksumTable& stored);
+  Task<ChecksumTable> tableOf(const Holders& all, BlockRange segment);
+  Task<BlockMask> decodeWith(const Holders& holders, Fetched& fetched, const ChecksumTable& table,
+                             uint64_t first, BlockMask wanted, std::span<std::byte> window);
+  Task<BlockMask> copy(Holders same, const ChecksumTable& table, uint64_t first, BlockMask wanted,
                        std::span<std::byte> window);
   bool decode(const Fetched& fetched, std::span<const uint64_t> checksums, uint64_t index,
               std::byte* block);
@@ -66,8 +79,9 @@ class FragmentSources {
   const ParityCode code_;
   parity::BlockRecovery recovery_;
   std::optional<FragmentShape> shape_;
-  Holders holders_;      // of fragments with that shape, by ascending fragment
-  uint32_t silent_ = 0;  // a bit for each fragment
+  Holders holders_;  // of fragments with that shape, by ascending fragment
+  std::optional<std::vector<Witness>> former_;  // none until they have been asked
+  uint32_t silent_ = 0;                         // a bit for each fragment
   bool isConfirmed_ = false, isBeingEncoded_ = false;
   uint64_t readBytes_ = 0;
   std::chrono::steady_clock::time_point pausedUntil_;

@@ -83,6 +83,15 @@ Task<Status> GroupMember::unsealForRepair(ChainId group, ObjectId fragment) {
   return marks.change(group, fragment, {Mark::kObject, Mark::kOpen, Mark::kOwed}, {Mark::kSealed});
 }
 
+Task<Status> GroupMember::setDamaged(ChainId group, ObjectId fragment, bool isDamaged) {
+  const auto has = marks.has(Mark::kDamaged, group, fragment);
+  if (has && *has == isDamaged) co_return Done{};
+  std::vector<Mark> added, erased;
+  (isDamaged ? added : erased).push_back(Mark::kDamaged);
+  auto marking = marks.change(group, fragment, std::move(added), std::move(erased));
+  co_return co_await marking;
+}
+
 // The marks go last, so that a former member finds the fragment again after a crash.
 Task<Status> GroupMember::destroy(std::optional<ChainId> group, ObjectId fragment) {
   const Pin gate(*this, fragment);
@@ -91,7 +100,7 @@ Task<Status> GroupMember::destroy(std::optional<ChainId> group, ObjectId fragmen
   --gate->destroyers;
   const Status destroyed = co_await store.destroy(fragment);
   if (!destroyed || !group) co_return destroyed;
-  std::vector<Mark> present{Mark::kObject, Mark::kOpen, Mark::kOwed, Mark::kSealed};
+  std::vector<Mark> present{Mark::kObject, Mark::kOpen, Mark::kOwed, Mark::kSealed, Mark::kDamaged};
   std::erase_if(present, [&](Mark mark) {
     const auto has = marks.has(mark, *group, fragment);
     return has && !*has;
@@ -196,7 +205,8 @@ Task<PeerReply> GroupMember::answer(const ChainEpoch& epoch, const PeerRequest& 
     const auto isOpen = marks.has(Mark::kOpen, epoch.row.id, request.object);
     const auto isOwed = isUnderRepair(epoch.row.id, request.object);
     if (!isOpen || !isOwed) co_return PeerReply{.error = EAGAIN};
-    co_return PeerReply{.value = *isOpen && !*isOwed ? kFragmentIsBeingEncoded : 0};
+    if (*isOwed) co_return PeerReply{.flags = kPeerDamaged};
+    co_return PeerReply{.value = *isOpen ? kFragmentIsBeingEncoded : 0};
   }
   co_await reading_.acquire();
   auto reading = request.op == PeerOp::kFetchFragment
@@ -207,6 +217,10 @@ Task<PeerReply> GroupMember::answer(const ChainEpoch& epoch, const PeerRequest& 
   reading_.release();
   const auto isStillSealed = isSealed(epoch.row.id, request.object);
   if (!isStillSealed || !*isStillSealed) co_return PeerReply{.error = EAGAIN};
+  if (request.op == PeerOp::kFragmentChecksums) {
+    const auto isDamaged = marks.has(Mark::kDamaged, epoch.row.id, request.object);
+    if (!isDamaged || *isDamaged) reply.flags |= kPeerDamaged;
+  }
   co_return reply;
 }
 
@@ -219,7 +233,8 @@ Task<PeerReply> GroupMember::ask(ChainEpoch& epoch, Call call) {
   request.chain = epoch.row.id;
   request.epoch = epoch.row.epoch;
   request.verifier = epoch.row.verifier;
-  if (call.ost == epoch.path[epoch.position]) co_return co_await answer(epoch, request);
+  if (epoch.getsChanges() && call.ost == epoch.path[epoch.position])
+    co_return co_await answer(epoch, request);
   if (const auto silent = silentUntil_.find(call.ost); silent != silentUntil_.end()) {
     if (Clock::now() < silent->second) co_return PeerReply{.error = EHOSTUNREACH};
     silentUntil_.erase(silent);

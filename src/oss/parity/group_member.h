@@ -90,6 +90,8 @@ class GroupMember : public MemberContext {
   // The caller of these two holds the lock alone. Both are durable.
   Task<Status> seal(ChainId group, ObjectId fragment);
   Task<Status> unsealForRepair(ChainId group, ObjectId fragment);
+  // Sets or erases Mark::kDamaged, likewise.
+  Task<Status> setDamaged(ChainId group, ObjectId fragment, bool isDamaged);
   // Ends any repair first. Without a group, the fragment has no marks.
   Task<Status> destroy(std::optional<ChainId> group, ObjectId fragment);
   // As for kFetchFragment, but also of an unsealed fragment.

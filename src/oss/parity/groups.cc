@@ -211,18 +211,26 @@ Task<PeerReply> Groups::serve(PeerRequest request) {
   const ChainEpochPtr epoch = find(request.chain);
   if (!epoch || epoch->row.epoch < request.epoch) co_return PeerReply{.error = EAGAIN};
   const bool lists = request.op == PeerOp::kListFragments;
-  if (epoch->row.verifier != request.verifier || !epoch->serves() || epoch->retired ||
-      (lists ? epoch->row.epoch != request.epoch : fragmentOf(request.object) != epoch->fragment))
+  // A former member offers whatever it still has.
+  const bool answers =
+      lists ? epoch->serves() && epoch->row.epoch == request.epoch
+            : epoch->isFormer || (epoch->serves() && fragmentOf(request.object) == epoch->fragment);
+  if (epoch->row.verifier != request.verifier || epoch->retired || !answers)
     co_return PeerReply{.error = ESTALE};
   // The sender may have an older list of this server's ports.
   if (lists ? !epoch->isQuiet()
             : workerOf(request.object, member_.share.count) != member_.share.number)
     co_return PeerReply{.error = EAGAIN};
   PeerReply reply = co_await member_.answer(*epoch, request);
-  // Only a rebuild starts repairs here. Two repairs could start each other for ever.
+  // The sender may have the blocks that are missing here.
+  if ((request.flags & kPeerReleases) != 0 && reply.exists() && reply.isDamaged() &&
+      epoch->serves())
+    wantWholeRepair(request.chain, request.object);
+  // Otherwise only a rebuild starts repairs here. Two repairs could start each other for ever.
   if ((request.flags & kPeerResyncs) == 0 || lists) co_return reply;
   const bool fetches = request.op == PeerOp::kFetchFragment && reply.exists();
-  if (reply.error == EIO || (fetches && answeredBlocks(reply) != request.lengthBytes))
+  if (epoch->serves() &&
+      (reply.error == EIO || (fetches && answeredBlocks(reply) != request.lengthBytes)))
     wantRepair(request.chain, request.object,
                {.first = request.offsetBytes, .end = request.offsetBytes + kFragmentWindowBlocks});
   member_.board.statistics.resyncSentBytes += reply.data.size();
@@ -235,6 +243,7 @@ Task<PeerReply> Groups::serve(PeerRequest request) {
 std::optional<ChainId> Groups::groupOfSealed(const ObjectId& fragment) {
   const auto group = groupOf(fragment);
   if (!group || !*group || !checkSealed(**group, fragment)) return std::nullopt;
+  if (const ChainEpochPtr epoch = find(**group); epoch && epoch->isFormer) return std::nullopt;
   return *group;
 }
 

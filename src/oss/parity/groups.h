@@ -70,7 +70,7 @@ class Groups {
 
   // ---- for the scrubber ----
 
-  // None unless the fragment is sealed.
+  // None unless the fragment is sealed, and none for a former member, which cannot repair it.
   std::optional<ChainId> groupOfSealed(const ObjectId& fragment);
   // See FragmentRepair.
   Task<Result<bool>> repair(ChainId group, ObjectId fragment, std::vector<BlockRange> ranges);
@@ -87,6 +87,7 @@ class Groups {
     Instant notBefore;
     std::chrono::seconds pause{1};  // after the next attempt that must be repeated
     bool isRunning = false;
+    bool isWhole = false;  // all windows
   };
   struct Pass {
     uint64_t done = 0, stuck = 0;
@@ -108,6 +109,7 @@ class Groups {
   void start(Task<> task) { spawn(counted(std::move(task))); }
   Task<> counted(Task<> task);
   void wantRepair(ChainId group, const ObjectId& fragment, BlockRange blocks);
+  void wantWholeRepair(ChainId group, const ObjectId& fragment);
   void resumeRepairs(const ChainEpoch& epoch);
   void startRepairs();
   Task<> runRepairs();
@@ -119,12 +121,13 @@ class Groups {
   Task<> rebuildOne(ChainEpoch& epoch, ObjectId fragment, Pass& pass, Permits& finished);
   Task<> leave(ChainEpochPtr epoch);
   Task<Status> removeUnneeded(ChainEpoch& epoch);
-  Task<> removeOne(ChainId group, ObjectId fragment, Status& status, Permits& parallel);
+  Task<> removeOne(ChainEpoch& epoch, ObjectId fragment, Status& status, Permits& parallel);
 
   GroupMember member_;
   uint64_t version_ = 0;  // of the board
   std::map<ChainId, ChainEpochPtr> groups_;
   std::map<ObjectId, WantedRepair> repairs_;
+  std::set<ChainId> keeping_;  // the log says that unconfirmed fragments of these groups stay
   uint32_t repairing_ = 0, tasks_ = 0;
   Permits rebuilding_;  // objects, of all groups
 };

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "oss/parity/fragment_release.h"
 #include "oss/parity/fragment_repair.h"
 #include "oss/parity/groups.h"
 #include "trainfs/base/logging.h"
@@ -15,7 +16,7 @@ namespace {
 // Damage beyond these limits waits for the next read, or for the scrubber.
 constexpr size_t kWantedRepairsMax = 1024, kWantedWindowsMax = 64;
 constexpr uint32_t kRepairingMax = 2, kRebuildingFragmentsMax = 16, kRemovingFragmentsMax = 16;
-constexpr std::chrono::seconds kFragmentRetryPauseMax{120}, kRemovalRetryAfter{10};
+constexpr std::chrono::seconds kFragmentRetryPauseMax{120}, kRemovalRetryPauseMax{1800};
 constexpr std::chrono::milliseconds kRebuildYieldFor{100};
 
 }  // namespace
@@ -59,6 +60,12 @@ void Groups::wantRepair(ChainId group, const ObjectId& fragment, BlockRange bloc
     wanted.windows.insert(window);
 }
 
+void Groups::wantWholeRepair(ChainId group, const ObjectId& fragment) {
+  wantRepair(group, fragment, {.first = 0, .end = 0});
+  if (const auto found = repairs_.find(fragment); found != repairs_.end())
+    found->second.isWhole = true;
+}
+
 // A crash has interrupted them, or the members that they need may be back.
 void Groups::resumeRepairs(const ChainEpoch& epoch) {
   for (auto& [fragment, wanted] : repairs_)
@@ -96,6 +103,8 @@ Task<> Groups::runRepair(ObjectId fragment) {
   for (const uint64_t window : windows)
     ranges.push_back(
         {.first = window * kFragmentWindowBlocks, .end = (window + 1) * kFragmentWindowBlocks});
+  const bool isWhole = wanted.isWhole;
+  if (isWhole) ranges.assign(1, BlockRange{});
   const int error = (co_await repair(wanted.group, fragment, std::move(ranges))).errnoOrZero();
   wanted.isRunning = false;
   const ChainEpochPtr epoch = find(wanted.group);
@@ -106,7 +115,8 @@ Task<> Groups::runRepair(ObjectId fragment) {
     co_return;
   }
   for (const uint64_t window : windows) wanted.windows.erase(window);
-  if (wanted.windows.empty()) repairs_.erase(fragment);
+  if (isWhole) wanted.isWhole = false;
+  if (wanted.windows.empty() && !wanted.isWhole) repairs_.erase(fragment);
 }
 
 // ---- the rebuild ----
@@ -201,15 +211,17 @@ Task<> Groups::rebuildOne(ChainEpoch& epoch, ObjectId fragment, Pass& pass, Perm
 
 Task<> Groups::leave(ChainEpochPtr epoch) {
   co_await awaitQuiet(*epoch);
-  while (!epoch->ended) {
+  for (std::chrono::seconds pause{1}; !epoch->ended;
+       pause = std::min(2 * pause, kRemovalRetryPauseMax)) {
     const Status removed = co_await removeUnneeded(*epoch);
+    if (removed && !epoch->ended) keeping_.erase(epoch->row.id);
     if (removed) break;
-    co_await sleepIn(member_.reactor, *epoch, kRemovalRetryAfter);
+    co_await sleepIn(member_.reactor, *epoch, pause);
   }
 }
 
 // All fragments of a former member. A member that has joined again with another fragment removes
-// the earlier ones, if another member serves those.
+// the earlier ones, if another member serves those. EAGAIN: some sealed ones must stay for now.
 Task<Status> Groups::removeUnneeded(ChainEpoch& epoch) {
   const LocalChange running(epoch);
   const auto isNeeded = [&](const ObjectId& fragment) {
@@ -226,8 +238,10 @@ Task<Status> Groups::removeUnneeded(ChainEpoch& epoch) {
       Permits parallel(member_.reactor, kRemovingFragmentsMax);
       for (const ObjectId& fragment : page->objects) {
         if (isNeeded(fragment) || epoch.ended) continue;
+        if (mark != Mark::kSealed && checkSealed(epoch.row.id, fragment))
+          continue;  // ask only once
         co_await parallel.acquire();
-        spawn(removeOne(epoch.row.id, fragment, status, parallel));
+        spawn(removeOne(epoch, fragment, status, parallel));
       }
       for (uint32_t i = 0; i < kRemovingFragmentsMax; ++i) co_await parallel.acquire();
       // Nothing above may have waited, and other requests need the thread.
@@ -237,8 +251,19 @@ Task<Status> Groups::removeUnneeded(ChainEpoch& epoch) {
   co_return status;
 }
 
-Task<> Groups::removeOne(ChainId group, ObjectId fragment, Status& status, Permits& parallel) {
-  if (auto destroyed = co_await member_.destroy(group, fragment); !destroyed) status = destroyed;
+Task<> Groups::removeOne(ChainEpoch& epoch, ObjectId fragment, Status& status, Permits& parallel) {
+  const ChainId group = epoch.row.id;
+  const auto sealed = member_.isSealed(group, fragment);
+  bool mayRemove = sealed && !*sealed;
+  if (!mayRemove) mayRemove = co_await mayReleaseFragment(member_, epoch, fragment);
+  Status removed = Errno(EAGAIN);
+  if (mayRemove && !epoch.ended) removed = co_await member_.destroy(group, fragment);
+  if (!removed) status = removed;
+  if (!mayRemove && !epoch.ended && keeping_.insert(group).second)
+    spdlog::warn(
+        "{}: group {}: keeping fragment {}, and perhaps others, because no member has confirmed an "
+        "intact copy; check `tfs health`",
+        member_.name, chainName(group), objectIdHex(fragment));
   parallel.release();
 }
 

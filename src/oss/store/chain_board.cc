@@ -10,6 +10,7 @@ namespace {
 constexpr std::chrono::seconds kResyncStalledAfter{5};
 // Unused bandwidth is saved up for this long.
 constexpr std::chrono::milliseconds kResyncBurst{50};
+constexpr size_t kNotedCorruptMax = 1024;
 
 void retire(ChainEpoch& epoch) {
   epoch.ended = true;
@@ -167,6 +168,16 @@ std::vector<ChainReport> ChainBoard::reports() const {
       all.push_back({id, entry.epoch->row.epoch, ChainReport::Kind::kResigned});
   }
   return all;
+}
+
+void ChainBoard::noteCorrupt(const ObjectId& fragment) {
+  const std::scoped_lock lock(mutex_);
+  if (corrupt_.size() < kNotedCorruptMax) corrupt_.push_back(fragment);
+}
+
+std::vector<ObjectId> ChainBoard::takeCorrupt() {
+  const std::scoped_lock lock(mutex_);
+  return std::exchange(corrupt_, {});
 }
 
 void ChainBoard::lendUntil(Instant end) {

@@ -106,6 +106,11 @@ class ChainBoard {
   // What MDT0 has not acted on yet. A resignation waits until the loans have expired.
   std::vector<ChainReport> reports() const;
 
+  // A rebuild has stored blocks of this fragment as corrupt. Beyond 1,024 that have not been taken,
+  // only a scrub finds them.
+  void noteCorrupt(const ObjectId& fragment);
+  std::vector<ObjectId> takeCorrupt();
+
   // Before a replica is lent: the caller then checks that the epoch is not retired.
   void lendUntil(Instant end);
   Instant loansUntil() const;
@@ -139,6 +144,7 @@ class ChainBoard {
   mutable std::mutex mutex_;  // guards what follows
   std::map<ChainId, Entry> chains_;
   std::map<uint32_t, std::shared_ptr<const PeerAddress>> peers_;
+  std::vector<ObjectId> corrupt_;
   Instant loansUntil_, paidUntil_;
   bool stopping_ = false;
 };

@@ -89,6 +89,7 @@ class GroupFixture final : public PeerLinks {
 
   Task<PeerReply> call(const PeerAddress&, const PeerRequest& request,
                        const std::atomic<bool>&) override {
+    if ((request.flags & kPeerReleases) != 0) ++releaseRequests;
     return nodes[request.ost]->groups.serve(request);
   }
   void cancelEnded() override {}
@@ -144,6 +145,7 @@ class GroupFixture final : public PeerLinks {
  public:
   const std::vector<Bytes> fragments = encodedFragments();
   ChainRow row{.id = kTestGroup, .verifier = 5};
+  uint32_t releaseRequests = 0;
   std::vector<std::unique_ptr<Node>> nodes;
 };
 
@@ -180,6 +182,50 @@ TEST_CASE("a new member decodes its fragment while another is down", "[oss][pari
     f.runUntil([&] { return f.nodes[lost]->groups.idle(); });
     CHECK_FALSE(f.nodes[lost]->store.hasFile(GroupFixture::id(lost)));
   }
+}
+
+TEST_CASE("a former member keeps a fragment until it has repaired its successor", "[oss][parity]") {
+  for (const uint8_t lost : {1, 4}) {
+    GroupFixture f;
+    f.sealAll();
+    f.corrupt(2, 1);
+    f.corrupt(3, 1);
+    f.row.members[lost] = {
+        .ost = kSpareOst, .state = MemberState::kSyncing, .isNew = true, .fragment = lost};
+    f.nextEpoch();
+    GroupFixture::Node& successor = *f.nodes[kSpareOst];
+    f.runUntil([&] { return !successor.board.reports().empty(); });
+    CHECK(successor.board.takeCorrupt().size() == 1);
+    f.row.members[lost] = {
+        .ost = kSpareOst, .state = MemberState::kServing, .complete = true, .fragment = lost};
+    f.row.former = {lost};
+    f.nextEpoch();
+    GroupFixture::Node& former = *f.nodes[lost];
+    f.runUntil([&] { return f.releaseRequests >= 2 || former.groups.idle(); });
+    REQUIRE(former.store.hasFile(GroupFixture::id(lost)));
+    CHECK(f.repair(2).ok());  // by decoding with the former member's block
+    successor.groups.tick();
+    f.runUntil([&] { return former.groups.idle(); });
+    CHECK(f.readsRight(kSpareOst, lost));
+    CHECK_FALSE(former.store.hasFile(GroupFixture::id(lost)));
+  }
+}
+
+TEST_CASE("a former member deletes a fragment when its object is gone", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  const auto destroy = [&](uint32_t i) {
+    REQUIRE(f.wait(f.nodes[i]->groups.destroy({}, GroupFixture::id(i), {})).ok());
+  };
+  for (const uint32_t i : {1, 2, 3, 4}) destroy(i);
+  f.row.members[0].ost = kSpareOst;
+  f.row.former = {0};
+  f.nextEpoch();
+  f.runUntil([&] { return f.releaseRequests >= 2 || f.nodes[0]->groups.idle(); });
+  CHECK(f.nodes[0]->store.hasFile(GroupFixture::id(0)));
+  destroy(5);
+  f.runUntil([&] { return f.nodes[0]->groups.idle(); });
+  CHECK_FALSE(f.nodes[0]->store.hasFile(GroupFixture::id(0)));
 }
 
 TEST_CASE("damage to fragments is judged by block", "[oss][parity]") {

@@ -13,7 +13,8 @@ void OstUpdates::touch(uint32_t ost) {
   watch.changed.notify();
 }
 
-// A former member needs to see the row once without itself. Later changes do not concern it.
+// A former member of a chain needs to see the row once without itself. One of a parity group
+// follows the row, because it may keep fragments until the members confirm theirs.
 void OstUpdates::setRows(std::span<const ChainRow> rows) {
   for (const auto& row : rows) {
     ChainRow& known = rows_[row.id.value];
@@ -24,7 +25,7 @@ void OstUpdates::setRows(std::span<const ChainRow> rows) {
       touch(member.ost);
     }
     for (const uint32_t ost : row.former)
-      if (watches_[ost].chains.insert(row.id.value).second) touch(ost);
+      if (watches_[ost].chains.insert(row.id.value).second || row.isGroup()) touch(ost);
   }
 }
 
@@ -48,8 +49,12 @@ void OstUpdates::registered(uint32_t ost, capnp::List<uint32_t>::Reader listed) 
   if (watch.host != record.host || watch.ports != record.ports) {
     watch.host = record.host;
     watch.ports = record.ports;
-    for (const uint32_t id : watch.chains)
-      for (const auto& member : rows_.at(id).members) touch(member.ost);
+    for (const uint32_t id : watch.chains) {
+      const ChainRow& row = rows_.at(id);
+      for (const auto& member : row.members) touch(member.ost);
+      if (row.isGroup())
+        for (const uint32_t former : row.former) touch(former);
+    }
   }
   for (const uint32_t id : listed)
     if (rows_.contains(id)) watch.chains.insert(id);
@@ -71,6 +76,9 @@ void OstUpdates::encode(uint32_t ost, rpc::ChainUpdate::Builder out) {
     rows.set(next++, bytes(encodeChainRow(row)));
     for (const auto& member : row.members)
       if (const Ost* known = osts_.find(member.ost)) members[member.ost] = &known->record;
+    if (!row.isGroup()) continue;
+    for (const uint32_t former : row.former)
+      if (const Ost* known = osts_.find(former)) members[former] = &known->record;
   }
   auto peers = out.initPeers(members.size());
   next = 0;

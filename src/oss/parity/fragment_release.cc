@@ -1,0 +1,80 @@
+#include "oss/parity/fragment_release.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "base/task.h"
+#include "oss/chain/peer_message.h"
+#include "oss/parity/group_member.h"
+#include "oss/store/chain_board.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/chain.h"
+#include "trainfs/protocol/fragments.h"
+#include "trainfs/types.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+// It compares stored checksums, so neither side reads more than the last block.
+Task<bool> holderHasSameFragment(GroupMember& member, ChainEpoch& epoch, uint32_t holder,
+                                 ObjectId fragment, uint64_t sizeBytes) {
+  const uint64_t blocks = blocksOf(sizeBytes);
+  for (uint64_t first = 0; first < blocks; first += kFragmentChecksumsMax) {
+    const PeerRequest request{.op = PeerOp::kFragmentChecksums,
+                              .flags = kPeerReleases,
+                              .object = fragment,
+                              .offsetBytes = first,
+                              .lengthBytes = std::min(kFragmentChecksumsMax, blocks - first)};
+    std::vector<GroupMember::Call> calls;
+    calls.push_back({.ost = holder, .request = request});
+    const auto replies = co_await member.askAll(epoch, std::move(calls));
+    const PeerReply& theirs = replies.front();
+    if (theirs.error != 0 || !theirs.exists() || theirs.isDamaged() ||
+        theirs.sizeBytes != sizeBytes)
+      co_return false;
+    const PeerReply own = co_await member.answer(epoch, request);
+    if (own.error != 0 || !own.exists() || own.words != theirs.words) co_return false;
+  }
+  co_return blocks > 0;
+}
+
+// No serving member has a trace of it. K of them must have been rebuilt, or never have been new.
+Task<bool> isEncodedObjectGone(GroupMember& member, ChainEpoch& epoch, ObjectId fragment) {
+  std::vector<GroupMember::Call> calls;
+  uint32_t witnesses = 0;  // a bit for each fragment
+  for (const ChainMember& other : epoch.row.members) {
+    if (!other.serves()) continue;
+    if (!other.isNew) witnesses |= 1U << other.fragment;
+    calls.push_back({.ost = other.ost,
+                     .request = {.op = PeerOp::kFragmentChecksums,
+                                 .object = fragmentId(fragment, other.fragment)}});
+  }
+  if (std::popcount(witnesses) < codeOf(epoch.row.id).data) co_return false;
+  const auto replies = co_await member.askAll(epoch, std::move(calls));
+  co_return std::ranges::all_of(replies, [](const PeerReply& reply) {
+    return reply.error == 0 && !reply.exists() && !reply.isDamaged() &&
+           reply.value != kFragmentIsBeingEncoded;
+  });
+}
+
+}  // namespace
+
+Task<bool> mayReleaseFragment(GroupMember& member, ChainEpoch& epoch, ObjectId fragment) {
+  const auto number = fragmentOf(fragment);
+  if (!number) co_return false;
+  const auto own = co_await member.store.stat(fragment);
+  if (own && !own->exists) co_return true;  // only its marks remain
+  const ChainMember* holder = epoch.row.holderOf(*number);
+  if (own && holder != nullptr) {
+    const bool isSame =
+        co_await holderHasSameFragment(member, epoch, holder->ost, fragment, own->sizeBytes);
+    if (isSame) co_return true;
+  }
+  co_return co_await isEncodedObjectGone(member, epoch, fragment);
+}
+
+}  // namespace trainfs::oss

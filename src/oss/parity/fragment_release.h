@@ -1,0 +1,16 @@
+// Whether an OST may delete a sealed fragment that the row no longer gives it. Belongs to the
+// worker's reactor. docs/design/parity.md#former-members.
+#pragma once
+
+#include "base/task.h"
+#include "oss/parity/group_member.h"
+#include "oss/store/chain_board.h"
+#include "trainfs/types.h"
+
+namespace trainfs::oss {
+
+// True only if the present holder confirms that it has the same fragment, or the serving members
+// confirm that the object is gone. The references outlive the call.
+Task<bool> mayReleaseFragment(GroupMember& member, ChainEpoch& epoch, ObjectId fragment);
+
+}  // namespace trainfs::oss
