@@ -51,7 +51,7 @@ minicluster stop "ost$index"
 rm "$(fragment_file rows 5)"
 bring_up "$index"
 await_healthy
-! "$tfs" fsck "$mnt" >fsck 2>&1 || has_saved_fragments || fail "tfs fsck has not noticed the missing fragment"
+! "$tfs" fsck "$mnt" >checked 2>&1 || has_saved_fragments || fail "tfs fsck has not noticed the missing fragment"
 flip table 5 $((table_offset + 2047))
 scrub
 await_saved_fragments
