@@ -54,13 +54,13 @@ struct MdsCall {
   bool givenUp = false;          // its caller was told EIO, its fate is not known yet
 
   // ---- where its time went ----
-  // For send(), before it hands the answer on.
-  void noteTimes(const auto& response, int error) {
-    answered = {.at = Clock::now(), .failed = error != 0};
-    if constexpr (requires { response.getTook(); }) answered->tookNanoseconds = response.getTook();
-    if constexpr (requires { response.getDisk(); }) answered->diskNanoseconds = response.getDisk();
+  // For send(), before it hands the answer on: a caller that has its answer finds the call counted.
+  void noteTimes(const auto& response, int error) const {
+    Answered answered{.at = Clock::now(), .failed = error != 0};
+    if constexpr (requires { response.getTook(); }) answered.tookNanoseconds = response.getTook();
+    if constexpr (requires { response.getDisk(); }) answered.diskNanoseconds = response.getDisk();
+    count(answered);
   }
-  void count(Statistics& statistics) const;  // if it was answered
 
   struct Answered {
     Clock::time_point at;
@@ -70,7 +70,8 @@ struct MdsCall {
   const MdsCallKind kind;
   const Clock::time_point made = Clock::now();
   Clock::time_point sent;  // for the last time
-  std::optional<Answered> answered;
+  Statistics* statistics = nullptr;  // null: nothing is counted
+  void count(const Answered& answered) const;
 };
 
 // What other threads hand to the MDS thread: any number of calls, one wake-up for all that are

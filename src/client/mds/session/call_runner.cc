@@ -110,8 +110,8 @@ kj::Promise<void> CallRunner::attempts(MdsCall& call) {
       if (!call.waits) renewal_.awaitReply();
       KJ_DEFER(if (!call.waits) renewal_.noteReply());
       call.sent = MdsCall::Clock::now();
+      call.statistics = options_.statistics;
       co_await call.send(*connection->session, leases_);
-      if (options_.statistics != nullptr) call.count(*options_.statistics);
       co_return;
     } catch (const kj::Exception& exception) {
       disconnected = exception.getType() == kj::Exception::Type::DISCONNECTED;
