@@ -13,7 +13,7 @@ tar -C "$cluster" --numeric-owner -xpJf "$ROOT/test/samples/parity1.tar.xz"
 start_cluster 7
 await_healthy
 
-expect parity-after=86400 "$tfs" get_param parity-after "$mnt"
+expect parity-after=1d "$tfs" get_param parity-after "$mnt"
 grep -q '4+2' <("$tfs" tier show "$mnt") || fail "the tier rule has lost its code"
 for name in cold cold/file cold/.snapshots/kept/removed; do expect 4+2 code_of $name; done
 parity_is_right cold/file
