@@ -55,7 +55,10 @@ int main(int argc, char** argv) {
     return usage->status;
   }
   // The current directory will not be the caller's in the background.
-  if (char* absolute = realpath(options.mountPoint.c_str(), nullptr)) options.mountPoint = absolute;
+  if (char* absolute = realpath(options.mountPoint.c_str(), nullptr)) {
+    options.mountPoint = absolute;
+    std::free(absolute);
+  }
   std::error_code ignored;
   const auto here = std::filesystem::current_path(ignored);
   if (!options.logFile.empty()) options.logFile = here / options.logFile;
