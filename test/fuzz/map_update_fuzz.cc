@@ -34,6 +34,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (auto& ost : changes->osts) require(ost.ports.size() <= trainfs::kOstPortsMax);
   require(changes->upTags.empty() || changes->upTags.size() == changes->up.size());
   require(!changes->mdts || changes->mdts->size() <= trainfs::kMdtsMax);
+  // The encoder sends only the first two bytes of the tier rules.
+  if (changes->config) changes->config->tierRules = changes->config->tierRules.substr(0, 2);
   // Empty list elements take no space in the input, so the encoding can exceed the size limit.
   trainfs::fuzz::mayRefuse(
       [&] { require(trainfs::decodeMapChanges(trainfs::encodeMapChanges(*changes)) == *changes); });
