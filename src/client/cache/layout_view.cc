@@ -59,9 +59,10 @@ uint64_t LayoutView::stripeWidthAt(uint64_t offsetBytes) const {
   if (auto index =
           inode_.layout ? striping::componentAt(*inode_.layout, offsetBytes) : std::nullopt) {
     const auto& component = inode_.layout->components[*index];
-    // One chunk of an encoded file already spans several OSTs.
-    if (component.chains.size() > 1 || inode_.layout->isEncoded())
-      return component.chains.size() * component.stripeBytes;
+    // Each OST of a group gets as many requests at once as that of an ordinary stripe.
+    if (inode_.layout->isEncoded())
+      return component.chains.size() * inode_.layout->code.data * striping::kDefaultStripeBytes;
+    if (component.chains.size() > 1) return component.chains.size() * component.stripeBytes;
   }
   return 0;
 }
