@@ -10,13 +10,6 @@
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::client {
-namespace {
-
-uint64_t blocksIn(uint64_t bytes) {
-  return (bytes + kBlockBytes - 1) / kBlockBytes;
-}
-
-}  // namespace
 
 bool hasNoData(std::span<const uint64_t> checksums) {
   return std::ranges::all_of(checksums, [](uint64_t each) { return each == kNoDataChecksum; });
@@ -30,7 +23,7 @@ bool hasDownChain(const DataClient& data, InodeId inode, const Layout& layout) {
 }
 
 Result<BlockChecksums> fetchChecksums(const MoveIo& io, const Layout& layout, FileRange range) {
-  BlockChecksums blocks(blocksIn(range.lengthBytes), kNoDataChecksum);
+  BlockChecksums blocks(blockPieces(0, range.lengthBytes), kNoDataChecksum);
   std::vector<SearchPiece> pieces;
   for (const auto& extent : striping::objectRanges(io.inode, layout, range, false))
     pieces.push_back({.extent = extent, .mustExist = striping::exists(layout, extent.object)});
@@ -42,7 +35,7 @@ Result<BlockChecksums> fetchChecksums(const MoveIo& io, const Layout& layout, Fi
   for (size_t i = 0; i < pieces.size(); ++i) {
     const auto& extent = pieces[i].extent;
     const auto& reply = replies->at(i);
-    if (reply.size() != blocksIn(extent.lengthBytes)) return Errno(EPROTO);
+    if (reply.size() != blockPieces(0, extent.lengthBytes)) return Errno(EPROTO);
     for (size_t block = 0; block < reply.size(); ++block) {
       const uint64_t offset =
           striping::fileOffset(layout, extent.object.component, extent.object.stripe,

@@ -97,7 +97,6 @@ UnitRead::Steps UnitRead::plan(const CachedRow& row, const GroupState& state,
     const BlockColumn column = columnAt(block, row, state);
     const BlockPlan plan = planBlock(column);
     steps.awaitsFetch |= plan.step == BlockPlan::Step::kFetch;
-    steps.awaitsMembers |= plan.step == BlockPlan::Step::kWaitForMembers;
     steps.fails |= plan.step == BlockPlan::Step::kFail;
     steps.tables |= plan.tables;
     for (uint32_t i = 0; i < code_.fragments(); ++i) {

@@ -43,7 +43,7 @@ class UnitRead {
     std::vector<Delivery> deliveries;
     std::array<UnitBlocks, kFragmentsMax> runs{}, singles{};  // to fetch, by fragment
     uint32_t tables = 0;                                      // to fetch: a bit for each fragment
-    bool awaitsFetch = false, awaitsMembers = false, fails = false;
+    bool awaitsFetch = false, fails = false;
   };
 
   UnitRead(EncodedCallPtr call, const UnitPiece& piece);
