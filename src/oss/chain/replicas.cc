@@ -170,7 +170,7 @@ Task<Result<std::vector<uint64_t>>> Replicas::contentChecksums(ChainId chain, Ob
                                                                BlockRange blocks) {
   const FileRange range{blocks.first * kBlockBytes, (blocks.end - blocks.first) * kBlockBytes};
   return readAtHead(chain, object, blocks, range, [this, object, blocks] {
-    return member_.store.contentChecksums(object, blocks);
+    return member_.store.confirmedChecksums(object, blocks);
   });
 }
 

@@ -213,7 +213,7 @@ class ExtentRun {
     const BlockRange blocks{extent_.offsetBytes / kBlockBytes, blocksOf(range().endBytes())};
     auto task = groups_     ? groups_->contentChecksums(chain_.chain, object_, blocks)
                 : replicas_ ? replicas_->contentChecksums(chain_.chain, object_, blocks)
-                            : store_.contentChecksums(object_, blocks);
+                            : store_.confirmedChecksums(object_, blocks);
     auto values = co_await task;
     outcome_.error = values.errnoOrZero();
     if (!values) co_return;

@@ -40,7 +40,7 @@ Task<Result<bool>> FragmentRepair::replace() {
         now - std::chrono::seconds(figures->mtime.seconds) < kEncodingPauseMax)
       co_return false;
   }
-  const Status found = co_await sources_.find(/*withOwn=*/false);
+  const Status found = co_await sources_.findForRebuild(wasNeeded ? fileBytes() : 0);
   if (auto status = mayContinue(); !status) co_return status.error();
   if (found.errnoOrZero() == ENOENT) {
     // It may also be an unfinished encoding, or an object that is being destroyed.
@@ -72,9 +72,13 @@ Task<Result<bool>> FragmentRepair::replace() {
 Task<Status> FragmentRepair::prepareFile() {
   ObjectStore& store = member_.store;
   Status status = co_await member_.unsealForRepair(group_, fragment_);
-  if (status) status = co_await store.acceptUnverified(fragment_);
   if (!status) co_return localFailure(status.error());
-  const auto bytes = co_await usableBytes();
+  auto bytes = co_await usableBytes();
+  if (bytes && *bytes != lengthBytes() && fileBytes() == lengthBytes()) {
+    status = co_await store.dropRecord(fragment_);
+    if (!status) co_return localFailure(status.error());
+    bytes = co_await usableBytes();
+  }
   if (!bytes) co_return bytes.error();
   keepsFile_ = *bytes == lengthBytes();
   if (keepsFile_) co_return Done{};
@@ -92,8 +96,9 @@ Task<Status> FragmentRepair::writeSegment(BlockRange segment) {
   std::vector<uint64_t> own;
   if (keepsFile_) {
     auto found = co_await member_.store.contentChecksums(fragment_, segment);
-    if (!found) co_return localFailure(found.error());
-    own = std::move(*found);
+    if (!found && found.error() != Errno(EIO)) co_return localFailure(found.error());
+    // An unreadable sector has no checksum to offer, and is overwritten like any wrong block.
+    own = found ? *found : std::vector<uint64_t>(segment.end - segment.first, kUnknownChecksum);
   }
   Permits finished(member_.reactor, 0);
   size_t started = 0;
@@ -146,7 +151,8 @@ Task<Result<BlockMask>> FragmentRepair::keptBlocks(const ChecksumTable& table, u
   co_return kept;
 }
 
-// A block that cannot be recovered gets data that does not match its checksum, so that reads fail.
+// A block that cannot be recovered gets a checksum that it does not match, so that reads fail. The
+// bytes of an earlier file stay, because a table that returns may confirm them.
 Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t first,
                                          BlockMask wanted) {
   const auto right = co_await keptBlocks(table, first, isData() ? wanted : 0);
@@ -154,8 +160,14 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
   wanted &= ~*right;
   if (wanted == 0) co_return Done{};
   std::vector<std::byte> window(kFragmentWindowBlocks * kBlockBytes);
-  const BlockMask got = co_await sources_.recover(table, first, wanted, window);
+  BlockMask got = co_await sources_.recover(table, first, wanted, window);
   if (auto status = mayContinue(); !status) co_return status;
+  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
+    if (hasBlock(wanted & ~got, i))
+      std::ranges::fill(std::span(window).subspan(i * kBlockBytes, kBlockBytes), kCorruptFiller);
+  const auto own = co_await readOwnBlocks(table, first, keepsFile_ ? wanted & ~got : 0, window);
+  if (!own) co_return own.error();
+  got |= *own;
   if (got != wanted && sources_.awaitsMember()) co_return Errno(EAGAIN);
   // Only a decoding can tell whether parity is right, and each decoding checks it.
   const auto unchecked = co_await keptBlocks(table, first, isData() ? 0 : wanted & ~got);
@@ -172,7 +184,6 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
       continue;
     }
     noteLost(first + i);
-    std::ranges::fill(block, kCorruptFiller);
     const uint64_t expected = isData() ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
     checksums.at(i) = expected == kNoDataChecksum ? zeroBlockSum() : expected;
   }

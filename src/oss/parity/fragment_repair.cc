@@ -40,16 +40,23 @@ Errno FragmentRepair::localFailure(Errno error) const {
   return Errno(code == ENOSPC ? ENOSPC : EROFS);
 }
 
+// 0 if there is no file.
+uint64_t FragmentRepair::fileBytes() const {
+  std::error_code error;
+  const uint64_t bytes = std::filesystem::file_size(member_.store.pathOf(fragment_), error);
+  return error ? 0 : bytes;
+}
+
 // 0 if the object is missing or unusable. The store does not notice when an open file is removed or
 // truncated.
 Task<Result<uint64_t>> FragmentRepair::usableBytes() {
   const BlockRange none{.first = 0, .end = 0};
   const auto found = co_await member_.store.checksums(fragment_, none);
   if (!found && found.error() != Errno(EIO)) co_return localFailure(found.error());
-  std::error_code error;
-  const bool isWhole = found && std::filesystem::file_size(member_.store.pathOf(fragment_),
-                                                           error) == found->sizeBytes;
-  co_return isWhole ? found->sizeBytes : uint64_t{0};
+  if (!found || found->sizeBytes == 0 || found->sizeBytes != fileBytes()) co_return uint64_t{0};
+  const Status checked = co_await member_.store.checkRecord(fragment_);
+  if (!checked && checked.error() != Errno(EIO)) co_return localFailure(checked.error());
+  co_return checked ? found->sizeBytes : uint64_t{0};
 }
 
 Task<Result<bool>> FragmentRepair::isUsable() {
@@ -66,7 +73,7 @@ Task<Result<bool>> FragmentRepair::isUsable() {
 Task<Result<bool>> FragmentRepair::findSourcesIfUsable() {
   const auto usable = co_await isUsable();
   if (!usable || !*usable) co_return usable;
-  const Status found = co_await sources_.find(/*withOwn=*/true);
+  const Status found = co_await sources_.findForRepair();
   if (!found) co_return Errno(EAGAIN);
   co_return sources_.includesOwn();
 }
@@ -92,6 +99,27 @@ void FragmentRepair::noteLost(uint64_t block) {
   if (lostBlocks_++ > 0) return;
   spdlog::error("{}: group {}: fragment {}, block {}: too few other fragments have a good block",
                 member_.name, chainName(group_), objectIdHex(fragment_), block);
+}
+
+// Copies the wanted blocks of the file to `window`, whatever checksums the index has for them.
+// Returns those that the table confirms. The place of an unreadable block stays as it is.
+Task<Result<BlockMask>> FragmentRepair::readOwnBlocks(const ChecksumTable& table, uint64_t first,
+                                                      BlockMask wanted,
+                                                      std::span<std::byte> window) {
+  BlockMask confirmed = 0;
+  std::vector<std::byte> room(wanted == 0 ? 0 : kBlockBytes);
+  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+    if (!hasBlock(wanted, i)) continue;
+    const FileRange bytes{(first + i) * kBlockBytes, kBlockBytes};
+    const auto slice =
+        co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kCopied);
+    if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+    if (!slice || slice->data.size() != kBlockBytes) continue;
+    std::ranges::copy(slice->data, &window[i * kBlockBytes]);
+    if (isData() && parity::contentChecksum(room.data()) == table.at(first + i)[epoch_.fragment])
+      confirmed |= 1U << i;
+  }
+  co_return confirmed;
 }
 
 Task<Result<bool>> FragmentRepair::rebuild() {
@@ -227,7 +255,7 @@ Task<> FragmentRepair::loadTable(uint64_t block) {
   if (!table_ || table_->blocks() != segment) table_ = co_await sources_.table(segment);
 }
 
-// If this fails after restore() has unsealed the fragment, the next repair replaces all of it.
+// If this fails after overwrite() has unsealed the fragment, the next repair replaces all of it.
 Task<Status> FragmentRepair::repairWindow(uint64_t first, BlockMask wanted) {
   Status status = mayContinue();
   if (!status || wanted == 0) co_return status;
@@ -251,19 +279,26 @@ Task<Status> FragmentRepair::repairWindow(uint64_t first, BlockMask wanted) {
 Task<Status> FragmentRepair::repairUnits(uint64_t first, BlockMask wanted) {
   std::vector<std::byte> window(kFragmentWindowBlocks * kBlockBytes);
   const BlockMask got = co_await sources_.recover(*table_, first, wanted, window);
+  const auto own = co_await readOwnBlocks(*table_, first, wanted & ~got, window);
+  if (!own) co_return own.error();
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
     if (!hasBlock(wanted, i)) continue;
-    if (hasBlock(got, i)) {
+    if (hasBlock(got | *own, i)) {
       const auto data = std::span(window).subspan(i * kBlockBytes, kBlockBytes);
       if (auto status = co_await restore(first + i, data); !status) co_return status;
       continue;
     }
     // Zeros need no other fragment, if the block's own checksum confirms them.
-    const auto wasZeros =
-        co_await member_.store.scrubber().restoreBlock(fragment_, first + i, blockOfZeros());
-    if (wasZeros && *wasZeros && table_->isHole(epoch_.fragment, first + i))
-      isChanged_ = true;
-    else if (sources_.awaitsMember())
+    if (table_->isHole(epoch_.fragment, first + i)) {
+      const auto wasZeros =
+          co_await member_.store.scrubber().restoreBlock(fragment_, first + i, blockOfZeros());
+      if (wasZeros && *wasZeros) {
+        isChanged_ = true;
+        continue;
+      }
+    }
+    if (auto status = co_await failIfContradicted(first + i); !status) co_return status;
+    if (sources_.awaitsMember())
       isIncomplete_ = true;
     else
       noteLost(first + i);
@@ -285,25 +320,48 @@ Task<Status> FragmentRepair::repairTableBlock(uint64_t block) {
   co_return Done{};
 }
 
-// `data` has been checked against the checksums from encoding. If the block's stored checksum is
-// wrong too, a crash must not leave the fragment sealed with a torn block and a fitting checksum.
+// `data` has been checked against the checksums from encoding.
 Task<Status> FragmentRepair::restore(uint64_t block, std::span<const std::byte> data) {
   const auto restored = co_await member_.store.scrubber().restoreBlock(fragment_, block, data);
   if (!restored) co_return localFailure(restored.error());
   if (!*restored) {
-    Status status = Done{};
-    if (!isUnsealed_) status = co_await member_.unsealForRepair(group_, fragment_);
-    isUnsealed_ = true;
-    const uint64_t checksum = blockSum(data.data(), data.size());
-    if (status)
-      status = co_await member_.store.write(fragment_, block * kBlockBytes, data, &checksum,
-                                            Admission(epoch_.ended));
-    if (!status) co_return localFailure(status.error());
+    const Status written = co_await overwrite(block, data, blockSum(data.data(), data.size()));
+    if (!written) co_return written;
   }
   isChanged_ = true;
   ++member_.board.statistics.repairedBlocks;
   spdlog::warn("{}: group {}: fragment {}, block {}: repaired from other fragments", member_.name,
                chainName(group_), objectIdHex(fragment_), block);
+  co_return Done{};
+}
+
+// Clients verify only the stored checksum. So a block that matches it and contradicts the table
+// gets one that fails. The bytes stay, because further tables may yet confirm them.
+Task<Status> FragmentRepair::failIfContradicted(uint64_t block) {
+  if (!isData()) co_return Done{};
+  const uint64_t expected = table_->at(block)[epoch_.fragment];
+  std::vector<std::byte> data(kBlockBytes);
+  const FileRange bytes{block * kBlockBytes, kBlockBytes};
+  const auto slice =
+      co_await member_.store.read(fragment_, bytes, data, ObjectStore::Reading::kVerified);
+  if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+  if (!slice || slice->data.size() != kBlockBytes || expected == kUnknownChecksum ||
+      expected == parity::contentChecksum(data.data()))
+    co_return Done{};
+  co_return co_await overwrite(block, data, kUnknownChecksum);
+}
+
+// It changes the stored checksum too. A crash must not leave the fragment sealed with a torn block
+// and a fitting checksum.
+Task<Status> FragmentRepair::overwrite(uint64_t block, std::span<const std::byte> data,
+                                       uint64_t checksum) {
+  Status status = Done{};
+  if (!isUnsealed_) status = co_await member_.unsealForRepair(group_, fragment_);
+  isUnsealed_ = true;
+  if (status)
+    status = co_await member_.store.write(fragment_, block * kBlockBytes, data, &checksum,
+                                          Admission(epoch_.ended));
+  if (!status) co_return localFailure(status.error());
   co_return Done{};
 }
 

@@ -45,12 +45,15 @@ class FragmentRepair {
   bool isData() const { return epoch_.fragment < codeOf(group_).data; }
   uint64_t lengthBytes() const { return sources_.shape().lengthBytes(epoch_.fragment); }
   Errno localFailure(Errno error) const;
+  uint64_t fileBytes() const;
   Task<Result<uint64_t>> usableBytes();
   Task<Result<bool>> isUsable();
   Task<Result<bool>> findSourcesIfUsable();
   Result<bool> outcome() const;
   Task<Result<bool>> conclude(bool hasCheckedAll);
   void noteLost(uint64_t block);
+  Task<Result<BlockMask>> readOwnBlocks(const ChecksumTable& table, uint64_t first,
+                                        BlockMask wanted, std::span<std::byte> window);
 
   // -- fragment_rebuild.cc: the whole fragment --
   Task<Result<bool>> replace();
@@ -73,6 +76,8 @@ class FragmentRepair {
   Task<Status> repairUnits(uint64_t first, BlockMask wanted);
   Task<Status> repairTableBlock(uint64_t block);
   Task<Status> restore(uint64_t block, std::span<const std::byte> data);
+  Task<Status> failIfContradicted(uint64_t block);
+  Task<Status> overwrite(uint64_t block, std::span<const std::byte> data, uint64_t checksum);
 
   GroupMember& member_;
   ChainEpoch& epoch_;
@@ -83,7 +88,7 @@ class FragmentRepair {
   FragmentSources sources_;
   std::optional<ChecksumTable> table_;  // of the segment whose blocks are being repaired
   bool keepsFile_ = false;              // a rebuild overwrites an earlier file
-  bool isUnsealed_ = false;             // by restore()
+  bool isUnsealed_ = false;             // by overwrite()
   bool isChanged_ = false;
   bool isIncomplete_ = false;  // a repair has skipped blocks that a silent member may give
   uint64_t lostBlocks_ = 0;

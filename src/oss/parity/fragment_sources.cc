@@ -56,7 +56,7 @@ bool FragmentSources::includesOwn() const {
   return std::ranges::any_of(holders_, [this](const Holder& holder) { return isOwn(holder); });
 }
 
-Task<Status> FragmentSources::find(bool withOwn) {
+Task<Status> FragmentSources::find(bool withOwn, uint64_t fileBytes) {
   shape_.reset();
   holders_.clear();
   former_.reset();
@@ -84,6 +84,12 @@ Task<Status> FragmentSources::find(bool withOwn) {
     std::vector<Witness> all = witnesses;
     all.insert(all.end(), former_->begin(), former_->end());
     chooseShape(all);
+    const auto own = FragmentShape::ofFragment(code_, epoch_.fragment, fileBytes);
+    if (!shape_ && own && silent_ == 0) {
+      all.push_back({.holder = {.fragment = epoch_.fragment}, .shape = *own});
+      chooseShape(all);
+      if (!isConfirmed_) shape_.reset();
+    }
   }
   if (!shape_) {
     const bool mayExist =

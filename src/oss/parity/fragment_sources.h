@@ -23,10 +23,13 @@ class FragmentSources {
   // `fragment` is this member's. The references outlive this.
   FragmentSources(GroupMember& member, ChainEpoch& epoch, ObjectId fragment);
 
-  // Call this first. K fragments must agree on the shape; otherwise that of this member's fragment
-  // counts, or that of a member with the same one. `withOwn`: this member is a witness too.
+  // Call one of these first. K fragments must agree on the shape; otherwise that of this member's
+  // fragment counts, or that of a member with the same one.
   // ENOENT: too few fragments exist. EAGAIN: silent members may have enough.
-  Task<Status> find(bool withOwn);
+  Task<Status> findForRepair() { return find(/*withOwn=*/true, 0); }
+  // This member is no source. If it has had the fragment, the length of its file can be one of the
+  // K; otherwise `fileBytes` is 0.
+  Task<Status> findForRebuild(uint64_t fileBytes) { return find(/*withOwn=*/false, fileBytes); }
   const FragmentShape& shape() const { return *shape_; }
   bool isConfirmed() const { return isConfirmed_; }  // by K fragments
   bool isBeingEncoded() const { return isBeingEncoded_; }
@@ -57,6 +60,7 @@ class FragmentSources {
   using Fetched = std::array<std::vector<FetchedBlocks>, kFragmentsMax>;  // by fragment
 
   bool isOwn(const Holder& holder) const { return holder.ost == epoch_.path[epoch_.position]; }
+  Task<Status> find(bool withOwn, uint64_t fileBytes);
   Task<std::vector<PeerReply>> ask(const Holders& holders, PeerRequest request);
   Task<std::vector<FetchedBlocks>> fetch(const Holders& holders, uint64_t first, BlockMask wanted);
   std::vector<Witness> witnessesOf(const Holders& asked,

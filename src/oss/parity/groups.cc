@@ -107,7 +107,7 @@ Task<Result<std::vector<uint64_t>>> Groups::contentChecksums(ChainId group, Obje
                                                              BlockRange blocks) {
   return readSealed(
       group, fragment, blocks,
-      [=, this] { return member_.store.contentChecksums(fragment, blocks); },
+      [=, this] { return member_.store.confirmedChecksums(fragment, blocks); },
       [](const std::vector<uint64_t>& values) { return !values.empty(); });
 }
 

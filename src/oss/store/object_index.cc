@@ -20,6 +20,7 @@
 #include "trainfs/base/codec.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/fragments.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
@@ -275,9 +276,13 @@ Result<uint64_t> ObjectIndex::acceptUnverified() {
     if (!keys) return keys.error();
     if (keys->empty()) return count;
     std::vector<IndexChange> changes;
-    for (const auto& key : *keys)
-      if (key.size() == kObjectIdBytes && reader.isUnverified(objectOfIndexKey(key)))
-        changes.push_back({.kind = IndexChange::Kind::kMarkDirty, .object = objectOfIndexKey(key)});
+    for (const auto& key : *keys) {
+      if (key.size() != kObjectIdBytes) continue;
+      // The repair of a fragment verifies its file with the checksums from encoding.
+      if (const ObjectId object = objectOfIndexKey(key);
+          !fragmentOf(object) && reader.isUnverified(object))
+        changes.push_back({.kind = IndexChange::Kind::kMarkDirty, .object = object});
+    }
     count += changes.size();
     if (auto status = changeAndWait(std::move(changes)); !status) return status.error();
     from = keys->back() + '\0';

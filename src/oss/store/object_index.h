@@ -78,7 +78,8 @@ class ObjectIndex {
   bool hasLostRecords() const { return hasLostRecords_; }
   // See IndexDatabase::scrub(). It also ends at a damaged page.
   std::optional<std::string> scrub(const std::string& from, size_t bytes);
-  // Before the first change. Makes all unverified records dirty, and returns their number.
+  // Before the first change. Makes all unverified records dirty, except those of fragments, and
+  // returns their number.
   Result<uint64_t> acceptUnverified();
 
   // Stands for the memory that unsynced writes are in. A write that was made under another one may

@@ -409,6 +409,8 @@ Task<Result<ObjectStore::Place>> ObjectStore::seek(ObjectId id, uint64_t offsetB
   auto at = static_cast<uint64_t>(found);
   if (at == from) co_return Place{.exists = true, .offsetBytes = offsetBytes};
   if (hole) co_return Place{.exists = true, .offsetBytes = at < size ? at : end};
+  if (auto status = confirmHole(*object, from, std::min(at, size)); !status)
+    co_return status.error();
   co_return Place{.exists = true, .offsetBytes = at < size ? std::optional(at) : std::nullopt};
 }
 

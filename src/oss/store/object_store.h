@@ -101,14 +101,18 @@ class ObjectStore {
     bool exists = false;
     std::optional<uint64_t> offsetBytes;  // none: nothing of that kind from there on
   };
-  // The first data or hole from `offsetBytes` on. The object's end is a hole.
+  // The first data or hole from `offsetBytes` on. The object's end is a hole. EIO also if it would
+  // skip a hole for which the index has the checksum of data.
   Task<Result<Place>> seek(ObjectId id, uint64_t offsetBytes, Sought sought);
   // Whether a write of the range would take space: some of it is a hole, is beyond the end, or
   // is shared with a clone.
   Task<bool> wouldAllocate(ObjectId id, FileRange range);
-  // For BulkOp::kChecksums: one value for each block, which depends only on what a read of the
-  // whole block returns. Empty: there is no such object. `blocks` is not empty.
+  // One value for each block, which depends only on what a read of the whole block returns.
+  // Empty: there is no such object. `blocks` is not empty.
   Task<Result<std::vector<uint64_t>>> contentChecksums(ObjectId id, BlockRange blocks);
+  // The same for BulkOp::kChecksums, whose callers do not read the blocks without data. EIO if the
+  // file has data in such a block.
+  Task<Result<std::vector<uint64_t>>> confirmedChecksums(ObjectId id, BlockRange blocks);
   // What a reader on this machine needs to do without this store. ENOENT, EFBIG.
   Task<Result<Loan>> lend(ObjectId id);
   // Durably gone when it returns.
@@ -180,6 +184,11 @@ class ObjectStore {
   bool isUnverified(ObjectId id) { return io_.reader().isUnverified(id); }
   // Makes it dirty instead, so that all its blocks are unproven. Other objects stay as they are.
   Task<Status> acceptUnverified(ObjectId id);
+  // EIO if the object cannot be loaded, or some of its stored checksums cannot be decoded.
+  Task<Status> checkRecord(ObjectId id);
+  // Removes the record and keeps the file, whose size and checksums then count. The caller must
+  // verify the data. An object whose disk has lost writes stays as it is.
+  Task<Status> dropRecord(ObjectId id);
   std::string pathOf(ObjectId id) const { return io_.pathOf(id); }
   // Also true for an object that is unusable.
   bool hasFile(ObjectId id) const;
@@ -244,6 +253,8 @@ class ObjectStore {
 
   // -- object_store_sums.cc --
   Task<Result<uint64_t>> paddedChecksum(ObjectId id, uint64_t block);
+  Task<Status> confirmZeros(ObjectId id, uint64_t firstBlock, std::span<const uint64_t> values);
+  Status confirmHole(const Object& object, uint64_t beginBytes, uint64_t endBytes);
 
   static constexpr uint64_t kInPlaceBytesLeast = 256 * kKiB;
 

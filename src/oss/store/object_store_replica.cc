@@ -25,6 +25,29 @@ Task<Status> ObjectStore::acceptUnverified(ObjectId id) {
   co_return status;
 }
 
+Task<Status> ObjectStore::checkRecord(ObjectId id) {
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
+  co_return statusOf(storedChecksumsEnd(*object));
+}
+
+Task<Status> ObjectStore::dropRecord(ObjectId id) {
+  const Pin object(cache_, id);
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  co_await object->loading.acquire();
+  co_await object->flushing.acquire();
+  Status status = Done{};
+  if (!object->failed && !io_.index().givenUp()) {
+    status = co_await io_.commit(
+        {.kind = IndexChange::Kind::kRemove, .object = id, .dropEnd = ~uint64_t{0}});
+    if (status) syncer_.unloadHeld(*object, Object::Presence::kUnknown);
+    if (status) object->hasRecord = false;
+  }
+  object->flushing.release();
+  object->loading.release();
+  co_return status;
+}
+
 bool ObjectStore::hasFile(ObjectId id) const {
   return access(pathOf(id).c_str(), F_OK) == 0;
 }

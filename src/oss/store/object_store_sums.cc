@@ -2,7 +2,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cerrno>
 #include <cstring>
+#include <vector>
 
 #include "oss/store/object_store.h"
 #include "trainfs/base/logging.h"
@@ -46,6 +49,60 @@ Task<Result<std::vector<uint64_t>>> ObjectStore::contentChecksums(ObjectId id, B
   }
   values.resize(blocks.end - blocks.first, kNoDataChecksum);
   co_return values;
+}
+
+Task<Result<std::vector<uint64_t>>> ObjectStore::confirmedChecksums(ObjectId id,
+                                                                    BlockRange blocks) {
+  auto values = co_await contentChecksums(id, blocks);
+  if (!values || std::ranges::count(*values, kNoDataChecksum) == 0) co_return values;
+  if (auto status = co_await confirmZeros(id, blocks.first, *values); !status)
+    co_return status.error();
+  co_return values;
+}
+
+// A chunk that the index has lost stands for zeros. So this verifies each block without data that
+// is no hole in the file.
+Task<Status> ObjectStore::confirmZeros(ObjectId id, uint64_t firstBlock,
+                                       std::span<const uint64_t> values) {
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
+  for (uint64_t block = firstBlock; block < firstBlock + values.size(); ++block) {
+    if (values[block - firstBlock] != kNoDataChecksum) continue;
+    if (object->missing()) break;
+    const off_t data = lseek(object->fd, static_cast<off_t>(block * kBlockBytes), SEEK_DATA);
+    if (data < 0 && errno == ENXIO) break;
+    if (data >= 0) block = static_cast<uint64_t>(data) / kBlockBytes;
+    if (block >= firstBlock + values.size() || values[block - firstBlock] != kNoDataChecksum)
+      continue;
+    if (const auto verified = co_await paddedChecksum(id, block); !verified)
+      co_return verified.error();
+  }
+  co_return Done{};
+}
+
+// A hole that corruption has made must not pass for zeros. This checks the whole blocks within it.
+// The index of a dirty object may still have the checksums of punched blocks.
+Status ObjectStore::confirmHole(const Object& object, uint64_t beginBytes, uint64_t endBytes) {
+  if (object.dirty || !object.hasRecord) return Done{};
+  const uint64_t first = blocksOf(beginBytes);
+  const uint64_t end = endBytes == object.sizeBytes ? blocksOf(endBytes) : endBytes / kBlockBytes;
+  for (uint64_t chunk = chunkOfBlock(first); first < end && chunk <= chunkOfBlock(end - 1);) {
+    const auto stored = checksums_.storedSums(object, chunk);
+    if (!stored) return stored.error();
+    const uint64_t base = chunk * kChunkBlocks, stop = std::min(end, base + stored->size());
+    for (uint64_t block = std::max(first, base); block < stop; ++block) {
+      const uint64_t bytes = std::min(kBlockBytes, object.sizeBytes - (block * kBlockBytes));
+      const uint64_t ofZeros = bytes == kBlockBytes
+                                   ? zeroBlockSum()
+                                   : blockSum(std::vector<std::byte>(bytes).data(), bytes);
+      if (auto same = checksums_.compare(object, block, ofZeros, (*stored)[block - base]); !same)
+        return same;
+    }
+    const auto next = io_.reader().nextChunk(object.id, chunk + 1);
+    if (!next) return next.error();
+    chunk = *next;
+  }
+  return Done{};
 }
 
 // No lock: if something is being changed, the reader finds the sums wrong, and asks us.

@@ -230,13 +230,7 @@ Task<Status> ObjectSyncer::destroyHeld(ObjectState& object) {
                   strerror(-result));
     co_return Errno(-result);
   }
-  cache_.closeFile(object);
-  dirty_.setClean(object);
-  object.sums = BlockSums();
-  object.conflictingBytes.reset();
-  cache_.clearFault(object.id);
-  checksums_.dropUnproven(object.id);
-  object.presence = ObjectState::Presence::kMissing;
+  unloadHeld(object, ObjectState::Presence::kMissing);
   // Also when it was gone already: a server that was killed may not have come to this. What this
   // one has unlinked is durable, or it has given up.
   uint16_t directory = StoreIo::directoryOf(object.id);
@@ -258,6 +252,16 @@ Task<Status> ObjectSyncer::destroyHeld(ObjectState& object) {
                                      .dropEnd = ~uint64_t{0}});
   if (status) object.hasRecord = false;
   co_return status;
+}
+
+void ObjectSyncer::unloadHeld(ObjectState& object, ObjectState::Presence presence) {
+  cache_.closeFile(object);
+  dirty_.setClean(object);
+  object.sums = BlockSums();
+  object.conflictingBytes.reset();
+  cache_.clearFault(object.id);
+  checksums_.dropUnproven(object.id);
+  object.presence = presence;
 }
 
 }  // namespace trainfs::oss

@@ -66,6 +66,8 @@ class ObjectSyncer {
 
   // The caller has locked all blocks, and holds `loading` and `flushing`.
   Task<Status> destroyHeld(ObjectState& object);
+  // Likewise. Closes the file, and discards what memory has of its contents.
+  void unloadHeld(ObjectState& object, ObjectState::Presence presence);
 
  private:
   static constexpr std::chrono::milliseconds kSharedCommitWait{50};

@@ -1,10 +1,15 @@
 // What the store does when an object's record contradicts its file.
+#include <fcntl.h>
+
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
 #include <future>
 
+#include "oss/store/index/index_keys.h"
 #include "store_fixture.h"
+#include "trainfs/base/descriptor.h"
 
 namespace trainfs::corrupt_records_test {
 
@@ -57,6 +62,48 @@ TEST_CASE_METHOD(SyncedObject, "a record with a wrong size gives EIO and costs n
   CHECK(wait(store().cleaner().cleanAll()));
   setRecord({.version = 1, .sizeBytes = kSizeBytes});
   CHECK(read(id, 0, kSizeBytes, true).data == data);
+}
+
+TEST_CASE_METHOD(SyncedObject, "lost checksums do not pass for zeros") {
+  REQUIRE(write(id, kSizeBytes, Bytes(kBlockBytes)) == 0);
+  REQUIRE(truncate(id, 2 * kSizeBytes).ok());
+  REQUIRE(sync(id) == 0);
+  const auto right = wait(store().confirmedChecksums(id, {0, 8}));
+  REQUIRE(right.ok());
+  CHECK(std::ranges::count(*right, kNoDataChecksum) == 5);
+  corrupt({.kind = IndexChange::Kind::kClean, .record = recordOf(*this, id), .chunks = {{0, {}}}});
+  CHECK(wait(store().confirmedChecksums(id, {2, 8})).errnoOrZero() == EIO);
+  CHECK(wait(store().confirmedChecksums(id, {3, 8})).ok());
+}
+
+TEST_CASE_METHOD(SyncedObject, "a seek does not skip a hole that corruption has made") {
+  const auto seek = [&](uint64_t offsetBytes) {
+    return wait(store().seek(id, offsetBytes, Sought::kData));
+  };
+  REQUIRE(punch(id, {0, kBlockBytes}).ok());
+  REQUIRE(truncate(id, (2 * kSizeBytes) + 1).ok());
+  REQUIRE(sync(id) == 0);
+  CHECK(seek(0)->offsetBytes == kBlockBytes);
+  CHECK_FALSE(seek(kSizeBytes)->offsetBytes.has_value());
+  const Descriptor file(::open(fileOf(id).c_str(), O_RDWR));
+  const off_t length = GENERATE(kBlockBytes, 2 * kBlockBytes);
+  REQUIRE(fallocate(*file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, kBlockBytes, length) == 0);
+  CHECK(seek(0).errnoOrZero() == EIO);
+}
+
+TEST_CASE_METHOD(SyncedObject, "a file outlives a record whose checksums cannot be decoded") {
+  const uint64_t offsetBytes = kChunkBlocks * kBlockBytes;
+  REQUIRE(write(id, offsetBytes, data) == 0);
+  REQUIRE(sync(id) == 0);
+  CHECK(wait(store().checkRecord(id)).ok());
+  corrupt({.kind = IndexChange::Kind::kKeys, .putKeys = {{indexKey(id, 1), "junk"}}});
+  CHECK(wait(store().checkRecord(id)).errnoOrZero() == EIO);
+  CHECK(read(id, offsetBytes, kSizeBytes).error == EIO);
+  REQUIRE(wait(store().dropRecord(id)).ok());
+  REQUIRE(sync(id) == 0);
+  reopen();
+  CHECK(read(id, 0, kSizeBytes, true).data == data);
+  CHECK(read(id, offsetBytes, kSizeBytes, true).data == data);
 }
 
 TEST_CASE_METHOD(SyncedObject, "an object with a wrong size can be replaced") {

@@ -3,13 +3,18 @@
 #include <catch2/catch_test_macros.hpp>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
+#include <initializer_list>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "oss/parity/checksum_table.h"
 #include "oss/parity/groups.h"
+#include "oss/store/index/index_keys.h"
 #include "parity/coder.h"
 #include "store_fixture.h"
 #include "trainfs/protocol/fragments.h"
@@ -51,9 +56,11 @@ std::vector<Bytes> encodedFragments() {
 class GroupFixture final : public PeerLinks {
  public:
   struct Node {
-    explicit Node(GroupFixture& fixture)
-        : index(directory / "index", directory / "note"),
-          store(fixture.reactor_, index, directory.path(), "test-OST"),
+    explicit Node(GroupFixture& fixture,
+                  std::shared_ptr<test::TempDir> disk = std::make_shared<test::TempDir>())
+        : directory(std::move(disk)),
+          index(*directory / "index", *directory / "note"),
+          store(fixture.reactor_, index, directory->path(), "test-OST"),
           groups({.reactor = fixture.reactor_,
                   .store = store,
                   .index = index,
@@ -62,7 +69,7 @@ class GroupFixture final : public PeerLinks {
                   .links = fixture,
                   .space = []() -> Result<Space> { return Errno(EIO); },
                   .name = "test-OST"}) {}
-    test::TempDir directory;
+    std::shared_ptr<test::TempDir> directory;
     ObjectIndex index;
     ObjectStore store;
     ChainBoard board;
@@ -133,6 +140,30 @@ class GroupFixture final : public PeerLinks {
   }
   void corrupt(uint32_t i, uint64_t block) {
     flipByte(nodes[i]->store.pathOf(id(i)), static_cast<off_t>(block * kBlockBytes));
+  }
+  // The member restarts, so that it loads the changed record.
+  void corruptIndex(uint32_t i, IndexChange change) {
+    change.object = id(i);
+    REQUIRE(nodes[i]->index.changeAndWait({std::move(change)}).ok());
+    nodes[i]->board.resignAll();
+    runUntil([&] { return nodes[i]->groups.idle(); });
+    const auto disk = nodes[i]->directory;
+    nodes[i].reset();
+    nodes[i] = std::make_unique<Node>(*this, disk);
+    nextEpoch();
+  }
+  void corruptRecord(uint32_t i) {
+    corruptIndex(i, {.kind = IndexChange::Kind::kKeys, .putKeys = {{indexKey(id(i)), "junk"}}});
+  }
+  void setState(std::initializer_list<uint32_t> members, MemberState state) {
+    for (const uint32_t i : members) row.members[i].state = state;
+    nextEpoch();
+  }
+  void destroy(uint32_t i) { REQUIRE(wait(nodes[i]->store.destroy(id(i))).ok()); }
+  bool hasRightFile(uint32_t i) const {
+    std::ifstream file(nodes[i]->store.pathOf(id(i)), std::ios::binary);
+    const std::string bytes(std::istreambuf_iterator<char>(file), {});
+    return std::ranges::equal(std::as_bytes(std::span(bytes)), fragments[i]);
   }
   Result<bool> repair(uint32_t i) {
     return wait(nodes[i]->groups.repair(kTestGroup, id(i), {BlockRange{}}));
@@ -243,6 +274,82 @@ TEST_CASE("damage to fragments is judged by block", "[oss][parity]") {
   }
   for (const uint32_t i : {0, 1, 2}) f.corrupt(i, 5);
   CHECK(f.repair(0).errnoOrZero() == EIO);
+}
+
+TEST_CASE("a repair takes lost checksums from the table, and not for zeros", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.corruptIndex(0, {.kind = IndexChange::Kind::kClean,
+                     .record = {.version = 1, .sizeBytes = kMiB},
+                     .chunks = {{0, {}}}});
+  f.setState({1, 2}, MemberState::kOffline);
+  REQUIRE_FALSE(f.readsRight(0, 0));
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("a block that contradicts the table fails until it is decoded", "[oss][parity]") {
+  GroupFixture f;
+  const Bytes wrong(kBlockBytes, std::byte{1});
+  const auto sums = sumsOf(0, wrong);
+  const std::atomic<bool> ended{false};
+  const ObjectId fragment = GroupFixture::id(0);
+  Groups& groups = f.nodes[0]->groups;
+  REQUIRE(f.wait(groups.write(kTestGroup, fragment, 0, wrong, sums.data(), Admission(ended))).ok());
+  f.sealAll();
+  f.setState({1, 2}, MemberState::kOffline);
+  CHECK(f.wait(groups.compare(kTestGroup, fragment)).errnoOrZero() == EAGAIN);
+  Bytes room(kBlockBytes);
+  const auto slice = f.wait(
+      groups.read(kTestGroup, fragment, {0, kBlockBytes}, room, ObjectStore::Reading::kVerified));
+  CHECK(slice.errnoOrZero() == EIO);
+  f.setState({1, 2}, MemberState::kServing);
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("a corrupt record costs no block of its fragment", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  SECTION("if the others cannot decode one") {
+    f.corrupt(1, 3);
+    f.corrupt(2, 3);
+  }
+  SECTION("if it is one of the last K") {
+    f.destroy(1);
+    f.destroy(2);
+  }
+  f.corruptRecord(0);
+  REQUIRE_FALSE(f.readsRight(0, 0));
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
+  CHECK(f.repair(1).ok());
+  CHECK(f.readsRight(1, 1));
+}
+
+TEST_CASE("a rebuild keeps the bytes that no table can confirm", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.corrupt(4, 16);  // the table
+  f.destroy(5);
+  f.corruptRecord(0);
+  CHECK(f.repair(0).errnoOrZero() == EIO);
+  CHECK_FALSE(f.readsRight(0, 0));
+  CHECK(f.hasRightFile(0));
+  f.corrupt(4, 16);  // as it was
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("the operator's word does not vouch for a fragment", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.corrupt(0, 1);
+  f.corruptIndex(0, {.kind = IndexChange::Kind::kClean,
+                     .record = {.version = 1, .sizeBytes = kMiB, .unverified = true}});
+  CHECK(*f.nodes[0]->index.acceptUnverified() == 0);
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
 }
 
 TEST_CASE("a new member that serves rebuilds what it lacks", "[oss][parity]") {

@@ -188,7 +188,9 @@ Task<uint64_t> FragmentQueries::skipEmptyRows(uint64_t row) {
     const uint64_t offsetBytes = shape_.tableOffset(row * kBlocksPerUnit);
     const auto found = co_await seekData(fragment, offsetBytes);
     if (!found) continue;
-    const uint64_t skipped = (*found - offsetBytes) / (blocksPerRow() * sizeof(uint64_t));
+    // The OSS vouches only for holes of whole blocks.
+    const uint64_t holeEnd = std::max(offsetBytes, *found / kBlockBytes * kBlockBytes);
+    const uint64_t skipped = (holeEnd - offsetBytes) / (blocksPerRow() * sizeof(uint64_t));
     co_return std::min(row + skipped, shape_.rows());
   }
   uint64_t next = shape_.rows();
