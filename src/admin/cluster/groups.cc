@@ -4,6 +4,7 @@
 #include <map>
 
 #include "admin/cluster/file_systems.h"
+#include "protocol/group_rows.h"
 #include "striping/code_rule.h"
 #include "striping/pools.h"
 
@@ -16,13 +17,6 @@ constexpr size_t kChainsNamedMax = 5;
 bool seemsReplaced(const ClusterStatus& status, const ChainMember& member) {
   return !member.complete && !member.serves() &&
          std::ranges::count(status.config.lostTargets, member.ost, &LostTarget::index) != 0;
-}
-
-// A recovered MDT0 marks all members like this until they report. That says nothing about disks.
-bool looksSuspended(const ChainRow& row) {
-  return std::ranges::all_of(row.members, [](const ChainMember& member) {
-    return member.isNew && !member.complete && !member.getsChanges();
-  });
 }
 
 // It is the target of an unfinished member move. Any other new member may still have its fragments:
@@ -57,7 +51,7 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
   // A group without a lost OST serves what its disks still have once they are all up. Until then,
   // a replacement long ago is no evidence against them.
   const bool mayRecover =
-      row.isGroup() && (looksSuspended(row) || std::ranges::none_of(row.members, isGone));
+      looksSuspended(row) || (row.isGroup() && std::ranges::none_of(row.members, isGone));
   std::set<uint32_t> fragments;
   for (const auto& member : row.members) {
     if (isGone(member)) continue;
@@ -65,6 +59,16 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
     if (!isUnfinishedSuccessor(row, member)) fragments.insert(member.fragment);
   }
   return fragments.size() < (row.isGroup() ? codeOf(row.id).data : 1U);
+}
+
+LossOutcome outcomeOfLoss(const ClusterStatus& status, const ChainRow& row,
+                          const std::set<uint32_t>& osts) {
+  std::set<uint32_t> useless = osts;
+  if (!looksSuspended(row))
+    for (const auto& member : row.members)
+      if (!member.complete && !member.serves()) useless.insert(member.ost);
+  if (isBeyondRepair(status, row, useless)) return LossOutcome::kLost;
+  return marginOf(status, row, osts) < 0 ? LossOutcome::kWaiting : LossOutcome::kRebuilt;
 }
 
 ChainHealth groupHealthOf(const ClusterStatus& status, const ChainRow& row) {

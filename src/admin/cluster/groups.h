@@ -21,6 +21,15 @@ int marginOf(const ClusterStatus& status, const ChainRow& row,
 bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
                     const std::set<uint32_t>& alsoLost = {});
 
+// What declaring `osts` lost would do to a chain or group that has one of them.
+enum class LossOutcome : uint8_t {
+  kLost,     // or left with stale data
+  kWaiting,  // unreadable until other OSTs return
+  kRebuilt,
+};
+LossOutcome outcomeOfLoss(const ClusterStatus& status, const ChainRow& row,
+                          const std::set<uint32_t>& osts);
+
 // healthOf() for a group. It is never kReadOnly.
 ChainHealth groupHealthOf(const ClusterStatus& status, const ChainRow& row);
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/oss/replica_table.h"
+#include "protocol/group_rows.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/fragments.h"
 
@@ -21,18 +22,15 @@ void ReplicaTable::takeGroupRow(const ChainRow& row) {
   if (row.epoch <= chain.route.head().epoch) return;
   chain.members.clear();
   chain.holders.clear();
-  const auto hasData = [](const ChainMember& member) {
-    return member.serves() || member.complete || !member.isNew;
-  };
-  // A recovered MDT0 marks all members as new until they report, so any of them may have its data.
-  const bool isSuspended = std::ranges::none_of(row.members, hasData);
+  const bool isSuspended = looksSuspended(row);
   for (const ChainMember& member : row.members) {
     if (member.fragment >= codeOf(row.id).fragments()) continue;
+    const bool hasData = isSuspended || member.serves() || member.complete || !member.isNew;
     chain.members.push_back(&ostAt(member.ost));
     chain.holders.push_back({.ost = chain.members.back(),
                              .fragment = member.fragment,
                              .serves = member.serves(),
-                             .hasData = isSuspended || hasData(member)});
+                             .hasData = hasData});
   }
   chain.route.head_.store({.ost = kNoHead, .epoch = row.epoch}, std::memory_order_release);
 }

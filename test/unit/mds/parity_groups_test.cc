@@ -13,6 +13,7 @@
 #include "mds/cluster/chains/adoption.h"
 #include "mds/cluster/chains/group_transitions.h"
 #include "mds/cluster/chains/supervisor.h"
+#include "protocol/group_rows.h"
 #include "striping/code_rule.h"
 
 namespace trainfs::mds::chains::parity_groups_test {
@@ -224,6 +225,8 @@ TEST_CASE("an adopted group trusts only the OSTs that have reported", "[groups]"
   ChainRow row = group::create(kGroup, "", firstOsts(6), 7);
   row.former = {8};
   ChainTable table;
+  CHECK_FALSE(looksSuspended(publicRow(row)));
+  CHECK(looksSuspended(publicRow(suspended(row))));
   table.load(suspended(row));
   Adoption adoption(table, 10s, 0s);
   for (uint32_t ost = 0; ost < 5; ++ost) adoption.report(ost, {row}, table, 0s);

@@ -101,6 +101,23 @@ TEST_CASE("disks that were replaced long ago do not make a group lost") {
   }
 }
 
+TEST_CASE("the preview of a loss counts incomplete members, unless their group is suspended") {
+  using enum LossOutcome;
+  auto status = encodedCluster();
+  auto& row = status.chains[0];
+  const auto makeNew = [&row](uint8_t ost) {
+    row.members[ost] = {.ost = ost, .state = MemberState::kOffline, .isNew = true, .fragment = ost};
+  };
+  CHECK(outcomeOfLoss(status, row, {0, 1}) == kRebuilt);
+  status.osts[5].active = false;
+  CHECK(outcomeOfLoss(status, row, {0, 1}) == kWaiting);
+  makeNew(5);
+  CHECK(outcomeOfLoss(status, row, {0, 1}) == kLost);
+  for (uint8_t ost = 0; ost < 5; ++ost) makeNew(ost);
+  CHECK(outcomeOfLoss(status, row, {0, 1}) == kWaiting);
+  CHECK(outcomeOfLoss(status, row, {0, 1, 2}) == kLost);
+}
+
 TEST_CASE("only the successor of a missing fragment counts as a rebuild") {
   auto status = encodedCluster();
   addSuccessor(status, 0, 6);

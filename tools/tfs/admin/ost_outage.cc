@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <cstdio>
+#include <map>
 #include <set>
 
 #include "admin/cluster/file_systems.h"
@@ -93,26 +94,19 @@ int previewLoss(const Mount& mount, const OstChoice& choice) {
   std::set<uint32_t> osts;
   if (const int error = resolveChoice(mount, choice, status, osts); error != 0) return error;
   const auto isMeant = [&osts](uint32_t ost) { return osts.contains(ost); };
-  std::vector<ChainId> lost, waiting, rebuilt;
-  for (const auto& row : status.chains) {
-    if (std::ranges::none_of(row.members, isMeant, &ChainMember::ost)) continue;
-    std::set<uint32_t> useless;
-    for (const auto& member : row.members)
-      if (isMeant(member.ost) || (!member.complete && !member.serves())) useless.insert(member.ost);
-    if (isBeyondRepair(status, row, useless))
-      lost.push_back(row.id);
-    else
-      (marginOf(status, row, osts) < 0 ? waiting : rebuilt).push_back(row.id);
-  }
+  std::map<LossOutcome, std::vector<ChainId>> outcomes;
+  for (const auto& row : status.chains)
+    if (std::ranges::any_of(row.members, isMeant, &ChainMember::ost))
+      outcomes[outcomeOfLoss(status, row, osts)].push_back(row.id);
   const auto print = [](const char* outcome, const std::vector<ChainId>& rows) {
     std::puts(fmt::format("  {:<36}{}{}", outcome, rows.size(),
                           rows.empty() ? "" : " (" + chainList(rows) + ")")
                   .c_str());
   };
   std::puts("Chains and parity groups that would be");
-  print("lost, or left with stale data:", lost);
-  print("unreadable until other OSTs return:", waiting);
-  print("readable, and due for a rebuild:", rebuilt);
+  print("lost, or left with stale data:", outcomes[LossOutcome::kLost]);
+  print("unreadable until other OSTs return:", outcomes[LossOutcome::kWaiting]);
+  print("readable, and due for a rebuild:", outcomes[LossOutcome::kRebuilt]);
   std::puts("Files with one copy on these OSTs would be lost too. Nothing has changed.");
   return 0;
 }

@@ -57,6 +57,15 @@ TEST_CASE("a request for a fragment goes to its serving member, or fails", "[par
   CHECK(state[1] == FragmentState::kLost);
   CHECK(state[2] == FragmentState::kSuspect);
   CHECK(state[3] == FragmentState::kReady);
+
+  // A new member has no data, unless the whole group is suspended.
+  for (ChainMember& member : row.members) {
+    member = {.ost = member.ost, .isNew = true, .fragment = member.fragment};
+    ++row.epoch;
+    table.setMap(map);
+    if (member.fragment == 4) CHECK(table.groupState(0, group, probes)[3] == FragmentState::kLost);
+  }
+  CHECK(table.groupState(0, group, probes)[3] == FragmentState::kDown);
 }
 
 }  // namespace trainfs::client
