@@ -215,6 +215,7 @@ struct Layout {
   uint64_t encodedBytes = 0;      // only if encoded: the file's size at that time
   std::vector<Component> former;  // only if encoded: the shape with copies that the file had
   bool isEncoded() const { return static_cast<bool>(code); }
+  bool usesParity() const { return isEncoded() || static_cast<bool>(parity); }  // kLevelParity
   bool isShared() const { return sharing % 2 == 1; }  // then the objects never change
   InodeId objectInode(InodeId file) const { return source == kNoInode ? file : source; }
   friend bool operator==(const Layout&, const Layout&) = default;

@@ -50,10 +50,6 @@ std::vector<Component> formerShapeOf(const Layout& source) {
 
 }  // namespace
 
-bool usesParity(const Layout& layout) {
-  return layout.isEncoded() || static_cast<bool>(layout.parity);
-}
-
 std::string checkEncoding(const Layout& layout) {
   if ((layout.parity && !layout.parity.isValid()) || (layout.code && !layout.code.isValid()))
     return "the erasure code is not valid";

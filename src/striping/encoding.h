@@ -8,9 +8,6 @@
 
 namespace trainfs::striping {
 
-// Whether the layout is encoded or has the setting. It then needs kLevelParity.
-bool usesParity(const Layout& layout);
-
 // The part of checkLayout() that concerns parity: what is wrong, or nothing.
 std::string checkEncoding(const Layout& layout);
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "striping/copies.h"
-#include "striping/encoding.h"
 #include "striping/layout.h"
 #include "trainfs/base/codec.h"
 
@@ -17,7 +16,7 @@ constexpr uint8_t kHasExists = 2;
 
 // The lowest one that can hold the layout.
 uint8_t versionOf(const Layout& layout) {
-  if (usesParity(layout)) return kVersionWithParity;
+  if (layout.usesParity()) return kVersionWithParity;
   if (layout.released) return kVersionReleased;
   if (layout.sharing != 0) return kVersionWithSharing;
   const auto endsInStripe = [](const Component& component) {

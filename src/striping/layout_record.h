@@ -19,7 +19,7 @@ Result<Layout> decodeLayout(std::string_view bytes);
 
 // Layout::released, without decoding or checking the rest of the record.
 bool isReleasedRecord(std::string_view bytes);
-// Likewise usesParity().
+// Likewise Layout::usesParity().
 bool isParityRecord(std::string_view bytes);
 
 }  // namespace trainfs::striping

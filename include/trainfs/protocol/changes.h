@@ -39,12 +39,12 @@ enum class Opening : uint8_t { kNot, kReading, kWriting };
 
 inline constexpr uint16_t kAnyMdt = 0xffff;  // for a new directory: the MDS chooses
 
-// A client's create is exclusive, see "The path of a create" in docs/design/metadata.md.
 // The level of an operation that has this layout, and otherwise needs `least`.
 inline FeatureLevel featureLevelWith(const Layout& layout, FeatureLevel least = 0) {
-  return layout.isEncoded() || layout.parity ? kLevelParity : least;
+  return layout.usesParity() ? kLevelParity : least;
 }
 
+// A client's create is exclusive, see "The path of a create" in docs/design/metadata.md.
 struct CreateOp {  // regular file, directory, symlink, FIFO, socket, device: by the type in `mode`
   InodeId parent;
   std::string name;

@@ -52,13 +52,12 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
   // a replacement long ago is no evidence against them.
   const bool mayRecover =
       looksSuspended(row) || (row.isGroup() && std::ranges::none_of(row.members, isGone));
-  std::set<uint32_t> fragments;
-  for (const auto& member : row.members) {
-    if (isGone(member)) continue;
-    if (!mayRecover && (member.isNew || !row.isGroup()) && seemsReplaced(status, member)) continue;
-    if (!isUnfinishedSuccessor(row, member)) fragments.insert(member.fragment);
-  }
-  return fragments.size() < (row.isGroup() ? codeOf(row.id).data : 1U);
+  const auto remains = [&](const ChainMember& member) {
+    const bool isReplaced =
+        !mayRecover && (member.isNew || !row.isGroup()) && seemsReplaced(status, member);
+    return !isGone(member) && !isReplaced && !isUnfinishedSuccessor(row, member);
+  };
+  return !areEnoughFor(row.id, fragmentsAmong(row.members, remains));
 }
 
 LossOutcome outcomeOfLoss(const ClusterStatus& status, const ChainRow& row,

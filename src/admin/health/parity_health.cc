@@ -8,49 +8,28 @@
 #include <utility>
 
 #include "admin/cluster/groups.h"
+#include "admin/health/chain_diagnosis.h"
 #include "admin/output/counts.h"
-#include "admin/output/plain_text.h"
 
 namespace trainfs::tfs {
 namespace {
 
-class ParityDiagnosis {
+class ParityDiagnosis : public ChainDiagnosis {
  public:
   ParityDiagnosis(const Mount& mount, const ClusterStatus& status)
-      : status_(status),
-        summary_(summarizeParity(status)),
-        progress_(progressOf(status, /*ofGroups=*/true)),
-        source_(shellWord(mount.source)),
-        path_(mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point)) {}
+      : ChainDiagnosis(mount, status, /*ofGroups=*/true), summary_(summarizeParity(status)) {}
 
   void checkOutages();
   void checkMargins();
   void checkRebuilds();
   void checkPlacement();
 
-  std::vector<HealthFinding> findings;
-
  private:
-  void add(Severity severity, const char* kind, std::string cause, std::string effect,
-           std::string remedy) {
-    findings.push_back({.severity = severity,
-                        .kind = kind,
-                        .target = status_.fsname,
-                        .cause = std::move(cause),
-                        .effect = std::move(effect),
-                        .remedy = std::move(remedy)});
-  }
   std::string causeOf(const ChainTally& groups, const std::string& condition) const {
-    auto text =
-        fmt::format("{} of {} parity groups {}", groups.count, summary_.groups.total, condition);
-    if (!groups.absentOsts.empty()) text += "; not serving: " + ostList(groups.absentOsts);
-    return text;
+    return describe(groups, summary_.groups.total, condition);
   }
 
-  const ClusterStatus& status_;
   const ParitySummary summary_;
-  const RebuildProgress progress_;
-  const std::string source_, path_;
 };
 
 void ParityDiagnosis::checkOutages() {

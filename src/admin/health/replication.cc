@@ -9,21 +9,17 @@
 #include <utility>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/health/chain_diagnosis.h"
 #include "admin/output/counts.h"
-#include "admin/output/plain_text.h"
 #include "striping/rebuild_space.h"
 
 namespace trainfs::tfs {
 namespace {
 
-class ReplicationDiagnosis {
+class ReplicationDiagnosis : public ChainDiagnosis {
  public:
   ReplicationDiagnosis(const Mount& mount, const ClusterStatus& status)
-      : status_(status),
-        summary_(summarizeReplication(status)),
-        progress_(progressOf(status, /*ofGroups=*/false)),
-        source_(shellWord(mount.source)),
-        path_(mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point)) {}
+      : ChainDiagnosis(mount, status, /*ofGroups=*/false), summary_(summarizeReplication(status)) {}
 
   void checkOutages();
   void checkRedundancy();
@@ -31,34 +27,19 @@ class ReplicationDiagnosis {
   void checkRebuildSpace();
   void checkScrub();
 
-  std::vector<HealthFinding> findings;
-
  private:
-  void add(Severity severity, const char* kind, std::string cause, std::string effect,
-           std::string remedy) {
-    findings.push_back(
-        {severity, kind, status_.fsname, std::move(cause), std::move(effect), std::move(remedy)});
-  }
   bool any(ChainHealth health) const { return summary_.of(health).count != 0; }
-  std::string causeOf(ChainHealth health, const char* condition) const;
+  std::string causeOf(ChainHealth health, const char* condition) const {
+    return describe(summary_.of(health), summary_.chains.total, condition);
+  }
   // The word for what a rebuild restores.
   std::string parts() const {
     if (summary_.parity.groups.total == 0) return "copies";
     return summary_.chains.total == 0 ? "fragments" : "copies and fragments";
   }
 
-  const ClusterStatus& status_;
   const ReplicationSummary summary_;
-  const RebuildProgress progress_;
-  const std::string source_, path_;
 };
-
-std::string ReplicationDiagnosis::causeOf(ChainHealth health, const char* condition) const {
-  const auto& group = summary_.of(health);
-  auto text = fmt::format("{} of {} chains {}", group.count, summary_.chains.total, condition);
-  if (!group.absentOsts.empty()) text += "; not serving: " + ostList(group.absentOsts);
-  return text;
-}
 
 void ReplicationDiagnosis::checkOutages() {
   if (any(ChainHealth::kUnavailable)) {

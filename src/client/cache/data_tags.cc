@@ -2,19 +2,16 @@
 
 #include <xxhash.h>
 
-#include <algorithm>
 #include <mutex>
+
+#include "protocol/group_rows.h"
 
 namespace trainfs::client {
 namespace {
 
 // A chain needs one complete member, and a parity group as many fragments as it has for data.
 bool mayServeAgain(const ChainRow& row) {
-  if (!row.isGroup()) return std::ranges::any_of(row.members, &ChainMember::complete);
-  std::unordered_set<uint8_t> fragments;
-  for (const ChainMember& member : row.members)
-    if (member.complete) fragments.insert(member.fragment);
-  return fragments.size() >= codeOf(row.id).data;
+  return areEnoughFor(row.id, fragmentsAmong(row.members, &ChainMember::complete));
 }
 
 }  // namespace

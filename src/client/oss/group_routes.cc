@@ -2,7 +2,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <bit>
 #include <cerrno>
 #include <chrono>
 #include <cstdint>
@@ -70,14 +69,13 @@ bool ReplicaTable::servesFragment(const Request& request) const {
 }
 
 bool ReplicaTable::isGroupDown(uint16_t mdt, ChainId group, const Chain& chain) {
-  uint32_t answering = 0;
-  uint32_t existing = 0;
-  for (const Holder& holder : chain.holders) {
-    if (stateOf(mdt, holder) == FragmentState::kLost) continue;
-    existing |= 1U << holder.fragment;
-    if (holder.serves && holder.ost->in(mdt).active) answering |= 1U << holder.fragment;
-  }
-  return std::popcount(answering) < codeOf(group).data && answering != existing;
+  const auto exists = [mdt](const Holder& holder) {
+    return stateOf(mdt, holder) != FragmentState::kLost;
+  };
+  const FragmentSet answering = fragmentsAmong(chain.holders, [&](const Holder& holder) {
+    return exists(holder) && holder.serves && holder.ost->in(mdt).active;
+  });
+  return !areEnoughFor(group, answering) && answering != fragmentsAmong(chain.holders, exists);
 }
 
 std::vector<CopyPlace> ReplicaTable::servingHolders(uint16_t mdt, ChainId group) const {
@@ -116,14 +114,12 @@ std::optional<std::chrono::milliseconds> ReplicaTable::chooseHolder(Request& req
 
 // Decoding reads K times as much, so it does not help if the other members are slow too.
 ReplicaTable::Alternative ReplicaTable::otherFragments(const Request& request, const Chain& chain) {
-  uint32_t fast = 0;
-  for (const Holder& holder : chain.holders) {
-    if (holder.ost->index != request.ost && stateOf(request.mdt, holder) == FragmentState::kReady &&
-        holder.ost->health.readTimeout() < kReadTimeoutMost)
-      fast |= 1U << holder.fragment;
-  }
-  return std::popcount(fast) >= codeOf(request.chain).data ? Alternative::kHealthy
-                                                           : Alternative::kDoubtful;
+  const FragmentSet fast = fragmentsAmong(chain.holders, [&request](const Holder& holder) {
+    return holder.ost->index != request.ost &&
+           stateOf(request.mdt, holder) == FragmentState::kReady &&
+           holder.ost->health.readTimeout() < kReadTimeoutMost;
+  });
+  return areEnoughFor(request.chain, fast) ? Alternative::kHealthy : Alternative::kDoubtful;
 }
 
 void ReplicaTable::failFragment(Request& request, ReadMove reason, TimePoint now) {

@@ -183,7 +183,6 @@ class Supervisor {
   bool mayJoinGroup(const ChainRow& row, uint32_t fragment, const Site& site);
 
   // supervisor_new_groups.cc
-  bool hasSeveralRacks(const Pool* pool) const;
   GroupCensus countGroups(const Kind& kind, Sites healthy,
                           const striping::GroupDraft<uint32_t>& empty) const;
   bool createGroupsOf(const Kind& kind, size_t& budget);

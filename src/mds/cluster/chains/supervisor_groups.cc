@@ -1,7 +1,6 @@
 // The part of the Supervisor that decides the states of a parity group's members, and which of them
 // are replaced. See docs/design/parity.md, "Groups".
 #include <algorithm>
-#include <bitset>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -12,6 +11,7 @@
 #include "mds/cluster/chains/member_choice.h"
 #include "mds/cluster/chains/supervisor.h"
 #include "mds/cluster/chains/transitions.h"
+#include "protocol/group_rows.h"
 #include "striping/rebuild_space.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/types.h"
@@ -54,9 +54,9 @@ void Supervisor::settleGroup(ChainRow& row, Instant now) {
 
 // A failed disk that can still be read serves while the healthy ones leave the group no margin.
 bool Supervisor::needsFailedDisk(const ChainRow& row, const ChainMember& member) {
-  std::bitset<kFragmentsMax> healthy;
-  for (const ChainMember& other : row.members)
-    if (other.serves() && stateOf(other.ost).isHealthy()) healthy.set(other.fragment);
+  const FragmentSet healthy = fragmentsAmong(row.members, [this](const ChainMember& other) {
+    return other.serves() && stateOf(other.ost).isHealthy();
+  });
   return !member.isNew && !healthy.test(member.fragment) && healthy.count() <= codeOf(row.id).data;
 }
 

@@ -2,14 +2,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <iterator>
 #include <map>
 #include <optional>
-#include <set>
-#include <utility>
 #include <vector>
 
+#include "mds/cluster/chains/group_choice.h"
 #include "mds/cluster/chains/group_transitions.h"
 #include "mds/cluster/chains/member_choice.h"
 #include "mds/cluster/chains/supervisor.h"
@@ -35,17 +33,14 @@ uint64_t bytesForFragments(const Site& site) {
   return site.availableBytes - std::min(site.availableBytes, spillReserveBytes(site.totalBytes));
 }
 
-// The group whose fullest member has the most space; that member comes last. Empty if none fits.
-std::vector<const Site*> roomiestGroup(Sites healthy, striping::GroupDraft<uint32_t> draft) {
-  std::vector<const Site*> sites(healthy.begin(), healthy.end());
-  std::ranges::sort(sites, std::greater(), [](const Site* site) {
-    return std::pair(bytesForFragments(*site), site->ost);
-  });
-  std::vector<const Site*> members;
+std::vector<GroupCandidate<uint32_t>> groupCandidates(Sites sites) {
+  std::vector<GroupCandidate<uint32_t>> candidates;
   for (const Site* site : sites)
-    if (draft.add(site->node, site->rack)) members.push_back(site);
-  if (!draft.isComplete()) members.clear();
-  return members;
+    candidates.push_back({.ost = site->ost,
+                          .node = site->node,
+                          .rack = site->rack,
+                          .freeBytes = bytesForFragments(*site)});
+  return candidates;
 }
 
 }  // namespace
@@ -57,16 +52,6 @@ struct Supervisor::GroupCensus {
   // The space of the fullest member, in the best group that takes new objects now.
   std::optional<uint64_t> mostBytes;
 };
-
-// OSTs that are down count: their rack has not left the cluster.
-bool Supervisor::hasSeveralRacks(const Pool* pool) const {
-  std::set<uint32_t> racks;
-  for (const auto& [index, state] : osts_)
-    if (!state.lost && !config_.isDraining(index) && !config_.isRemoved(index) &&
-        (pool == nullptr || std::ranges::binary_search(pool->osts, index)))
-      racks.insert(state.site.rack);
-  return racks.size() > 1;
-}
 
 Supervisor::GroupCensus Supervisor::countGroups(const Kind& kind, Sites healthy,
                                                 const striping::GroupDraft<uint32_t>& empty) const {
@@ -96,13 +81,16 @@ bool Supervisor::createGroupsOf(const Kind& kind, size_t& budget) {
   const Pool* pool = findPool(kind.first);
   if (pool == nullptr && !kind.first.empty()) return true;
   const ParityCode code = codeOf(firstOfKind(kind.second));
-  const striping::GroupDraft<uint32_t> empty(code, hasSeveralRacks(pool));
+  const auto empty = emptyGroupIn<uint32_t>(config_, pool, code, osts_,
+                                            [](const OstState& state) { return state.site.rack; });
   auto sites = sitesOf(pool);
   GroupCensus census = countGroups(kind, sites, empty);
   std::erase_if(sites, [](const Site* site) {
     return site->chains >= kMembershipsMax || bytesForFragments(*site) == 0;
   });
-  const auto roomiest = roomiestGroup(sites, empty);
+  std::vector<const Site*> roomiest;
+  for (const auto& member : roomiestGroup(groupCandidates(sites), empty))
+    roomiest.push_back(&stateOf(member.ost).site);
   if (roomiest.empty()) return true;
   const auto hasRoomInTable = [&](size_t groupsMax) {
     return census.groups < groupsMax && !table_.isFull() && table_.groups() < kGroupsMax;

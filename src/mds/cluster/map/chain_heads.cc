@@ -3,8 +3,9 @@
 #include <kj/debug.h>
 
 #include <algorithm>
-#include <bitset>
 #include <vector>
+
+#include "protocol/group_rows.h"
 
 namespace trainfs::mds {
 namespace {
@@ -21,10 +22,10 @@ bool isDownOst(const OstTable& osts, uint32_t index) {
 }
 
 bool isGroupDown(const OstTable& osts, const ChainRow& row) {
-  std::bitset<kFragmentsMax> fragments;
-  for (const ChainMember& member : row.members)
-    if (member.serves() && !isDownOst(osts, member.ost)) fragments.set(member.fragment);
-  return fragments.count() < codeOf(row.id).data;
+  const auto answers = [&osts](const ChainMember& member) {
+    return member.serves() && !isDownOst(osts, member.ost);
+  };
+  return !areEnoughFor(row.id, fragmentsAmong(row.members, answers));
 }
 
 bool groupTakesChanges(const OstTable& osts, ChainId group) {

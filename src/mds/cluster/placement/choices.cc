@@ -144,6 +144,10 @@ Placement Choices::admitCode(ParityCode code, const std::string& pool) const {
   return admitCodeIn(osts_, code, pool);
 }
 
+Placement Choices::admitParitySetting(const Layout& layout) const {
+  return layout.parity ? admitCode(layout.parity, layout.components.back().pool) : Placement{};
+}
+
 void Choices::noteFull(ChainId chain) {
   placers_->noteFull(chain);
 }

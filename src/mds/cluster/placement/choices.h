@@ -59,6 +59,8 @@ class Choices {
   Placement placeEncoded(const Component& component, ParityCode code, const PlacementWish& wish);
   // The same two errors, or EINVAL for a code that is not offered. It places nothing.
   Placement admitCode(ParityCode code, const std::string& pool) const;
+  // admitCode() for the setting `parity`, if the layout has it.
+  Placement admitParitySetting(const Layout& layout) const;
   // A writer has found an OST of the chain down to its reserve.
   void noteFull(ChainId chain);
   // These free the space that was promised to a move, or to all moves that the store does not have.

@@ -4,19 +4,19 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "mds/cluster/chains/group_choice.h"
 #include "mds/cluster/chains/table.h"
 #include "mds/cluster/map/cluster_map.h"
 #include "mds/cluster/placement/choices.h"
 #include "mds/cluster/placement/placers.h"
+#include "mds/state/model/records.h"
 #include "striping/code_rule.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/chain.h"
@@ -32,22 +32,8 @@ constexpr size_t kGroupsComparedPerStripe = 3;
 // Consecutive searches start far apart: 2^64 divided by the golden ratio.
 constexpr uint64_t kGroupSearchStep = 0x9e3779b97f4a7c15U;
 
-const std::string& nodeForGroups(const Ost& ost) {
-  return ost.record.node.empty() ? ost.record.host : ost.record.node;
-}
-
-// Up or down.
 bool staysInPool(const OstTable& osts, const Pool* pool, const Ost& ost) {
-  const uint32_t index = ost.record.index;
-  return !ost.lost && !osts.config().isDraining(index) && !osts.config().isRemoved(index) &&
-         isInPool(pool, index);
-}
-
-bool poolHasSeveralRacks(const OstTable& osts, const Pool* pool) {
-  std::set<std::string_view> racks;
-  for (const auto& [index, ost] : osts.all())
-    if (staysInPool(osts, pool, ost)) racks.insert(ost.record.rack);
-  return racks.size() > 1;
+  return chains::staysInPool(osts.config(), pool, ost.record.index, ost.lost);
 }
 
 class EncodedPlacement {
@@ -60,7 +46,9 @@ class EncodedPlacement {
         code_(code),
         wish_(wish),
         pool_(usablePool(osts_.config(), component.pool)),
-        emptyDraft_(code, poolHasSeveralRacks(osts_, pool_)) {}
+        emptyDraft_(chains::emptyGroupIn<std::string_view>(
+            osts_.config(), pool_, code, osts_.all(),
+            [](const Ost& ost) { return std::string_view(ost.record.rack); })) {}
 
   Placement run() {
     if (!wish_.node.empty() || !wish_.rack.empty() || !component_.ostList.empty())
@@ -93,7 +81,7 @@ class EncodedPlacement {
     return row.isWritable() && std::ranges::all_of(row.members, [&](const ChainMember& member) {
              const Ost* ost = osts_.find(member.ost);
              return ost != nullptr && takesFragments(*ost) &&
-                    draft.add(nodeForGroups(*ost), ost->record.rack);
+                    draft.add(nodeOf(ost->record), ost->record.rack);
            });
   }
 
@@ -171,39 +159,37 @@ class EncodedPlacement {
     return chosen;
   }
 
-  // Of the fullest member of the best group that MDT0 could create. Nothing if too few are up.
-  std::optional<uint64_t> bytesOfRoomiestGroup() {
-    std::vector<std::pair<uint64_t, uint32_t>> bySpace;
+  std::vector<chains::GroupCandidate<std::string_view>> candidates() {
+    std::vector<chains::GroupCandidate<std::string_view>> all;
     for (const auto& [index, ost] : osts_.all())
-      if (takesFragments(ost)) bySpace.emplace_back(placers_.headroom(index).unpromised, index);
-    std::ranges::sort(bySpace, std::greater());
-    auto draft = emptyDraft_;
-    for (const auto& [bytes, index] : bySpace) {
-      const Ost& ost = *osts_.find(index);
-      if (draft.add(nodeForGroups(ost), ost.record.rack) && draft.isComplete()) return bytes;
-    }
-    return std::nullopt;
+      if (takesFragments(ost))
+        all.push_back({.ost = index,
+                       .node = nodeOf(ost.record),
+                       .rack = ost.record.rack,
+                       .freeBytes = placers_.headroom(index).unpromised});
+    return all;
   }
 
   // MDT0 creates a group if none is open, or if none has half the space of the best possible one.
   Placement explainFailure(const std::vector<const ChainRow*>& groups, size_t stripes) {
-    const auto possible = bytesOfRoomiestGroup();
-    if (!possible)
+    const auto roomiest = chains::roomiestGroup(candidates(), emptyDraft_);
+    if (roomiest.empty())
       return {.error = EHOSTDOWN,
               .message = fmt::format("too few nodes or racks of {} are up for {}; see 'tfs osts'",
                                      describePool(pool_), codeName(code_))};
+    const uint64_t possible = roomiest.back().freeBytes;
     std::optional<uint64_t> most;
     Taken none;
     for (const ChainRow* row : groups)
       if (isOpen(*row)) most = std::max(most.value_or(0), freeBytes(*row, none));
-    const bool mayGetGroup = !most || *most < *possible / 2;
-    if (mayGetGroup && fragmentBytes(stripes) <= *possible)
+    const bool mayGetGroup = !most || *most < possible / 2;
+    if (mayGetGroup && fragmentBytes(stripes) <= possible)
       return {.error = EAGAIN,
               .message = fmt::format("no parity group for {} can take new data in {} yet",
                                      codeName(code_), describePool(pool_))};
     // With several stripes, the space for one says nothing.
     if (most && fragmentBytes(stripes) <= *most) return lacksSpace(1, *most);
-    return lacksSpace(stripes, mayGetGroup ? *possible : *most);
+    return lacksSpace(stripes, mayGetGroup ? possible : *most);
   }
 
   Placement choose() {
@@ -242,7 +228,7 @@ Placement admitCodeIn(const OstTable& osts, ParityCode code, const std::string& 
   std::vector<striping::NodeInRack> nodes;
   for (const auto& [index, ost] : osts.all())
     if (staysInPool(osts, found, ost))
-      nodes.push_back({.node = nodeForGroups(ost), .rack = ost.record.rack});
+      nodes.push_back({.node = nodeOf(ost.record), .rack = ost.record.rack});
   const auto missing = striping::checkCode(code, nodes);
   if (missing.empty()) return {};
   return {.error = ERANGE, .message = "in " + describePool(found) + ", " + missing};

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "mds/state/model/records.h"
 #include "protocol/space_reserve.h"
 #include "striping/pools.h"
 #include "trainfs/base/logging.h"
@@ -33,8 +34,7 @@ uint32_t countDomains(const OstTable& osts, const Pool* pool) {
   std::set<std::string> domains;
   for (const auto& [index, ost] : osts.all()) {
     if (ost.lost || osts.config().isDraining(index) || !isInPool(pool, index)) continue;
-    const auto& node = ost.record.node.empty() ? ost.record.host : ost.record.node;
-    domains.insert(shareNodes ? std::to_string(index) : node);
+    domains.insert(shareNodes ? std::to_string(index) : nodeOf(ost.record));
     if (domains.size() == kCopiesMax) return kCopiesMax;
   }
   // A new MDT can learn of a chain before all its members have registered here.

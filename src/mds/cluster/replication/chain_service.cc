@@ -74,10 +74,6 @@ void logChainChanges(const std::vector<ChainRow>& rows, const OstTable& osts) {
 
 }  // namespace
 
-const std::string& nodeOf(const OstRecord& record) {
-  return record.node.empty() ? record.host : record.node;
-}
-
 ChainService::ChainService(const Parts& parts)
     : parts_(parts),
       isMdt0_(mdtIndex(*parts.store.snapshot()) == 0),

@@ -118,7 +118,4 @@ class ChainService {
   Condition decided_, stored_;
 };
 
-// What fails together with the OST.
-const std::string& nodeOf(const OstRecord& record);
-
 }  // namespace trainfs::mds

@@ -1,12 +1,12 @@
 #include "mds/cluster/replication/replication_admin.h"
 
 #include <algorithm>
-#include <bitset>
 #include <cerrno>
 #include <set>
 #include <utility>
 
-#include "mds/cluster/replication/chain_service.h"
+#include "mds/state/model/records.h"
+#include "protocol/group_rows.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
@@ -36,19 +36,19 @@ Refusal checkPoolHasNodes(const OstTable& osts, const Pool& pool, uint8_t copies
 // `maintenance` includes `ost`.
 Refusal checkGroupsStayReadable(const OstTable& osts, const std::vector<uint32_t>& maintenance,
                                 uint32_t ost) {
+  const auto stays = [&](const ChainMember& member) {
+    const Ost* known = osts.find(member.ost);
+    return member.serves() && known != nullptr && known->active &&
+           !std::ranges::binary_search(maintenance, member.ost);
+  };
   for (const ChainRow& row : osts.map().chains) {
     if (!row.isGroup() || row.find(ost) == nullptr) continue;
-    std::bitset<kFragmentsMax> left;
+    const FragmentSet left = fragmentsAmong(row.members, stays);
+    if (areEnoughFor(row.id, left)) continue;
     std::string absent;
-    for (const ChainMember& member : row.members) {
-      const Ost* known = osts.find(member.ost);
-      if (member.serves() && known != nullptr && known->active &&
-          !std::ranges::binary_search(maintenance, member.ost))
-        left.set(member.fragment);
-      else if (member.ost != ost)
+    for (const ChainMember& member : row.members)
+      if (!stays(member) && member.ost != ost)
         absent += (absent.empty() ? "" : ", ") + std::to_string(member.ost);
-    }
-    if (left.count() >= codeOf(row.id).data) continue;
     return {EBUSY, fmt::format("without {}, parity group {} would have {} fragments, and reads "
                                "need {}; first bring back the OSTs that are down, being rebuilt "
                                "or in maintenance: {}",

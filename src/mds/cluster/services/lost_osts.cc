@@ -121,9 +121,9 @@ kj::Promise<Refusal> LostOsts::declareLost(uint32_t index) {
     const bool serving = co_await responds(index);
     if (serving || parts_.timer.now() >= deadline) {
       const auto& record = parts_.osts.find(index)->record;
-      co_return Refusal{
-          EBUSY, fmt::format("{} is serving on {}; check the index, or stop that OSS first",
-                             nameOf(index), record.node.empty() ? record.host : record.node)};
+      co_return Refusal{EBUSY,
+                        fmt::format("{} is serving on {}; check the index, or stop that OSS first",
+                                    nameOf(index), nodeOf(record))};
     }
     co_await parts_.timer.afterDelay(kLeasePoll);
   }

@@ -1,9 +1,9 @@
 #include "mds/coordination/sizes/fragment_stats.h"
 
-#include <set>
 #include <utility>
 
 #include "mds/cluster/map/chain_heads.h"
+#include "protocol/group_rows.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/fragments.h"
@@ -39,10 +39,8 @@ std::string flawOfFragment(const Glimpse::Found& fragment, ParityCode code, uint
 bool isDataLost(const OstTable& osts, ChainId chain) {
   const ChainRow* group = isParityGroup(chain) ? osts.chain(chain) : nullptr;
   if (group == nullptr) return isChainLost(osts, chain);
-  std::set<uint32_t> left;
-  for (const ChainMember& member : group->members)
-    if (!osts.isLost(member.ost)) left.insert(member.fragment);
-  return left.size() < codeOf(chain).data;
+  const auto remains = [&osts](const ChainMember& member) { return !osts.isLost(member.ost); };
+  return !areEnoughFor(chain, fragmentsAmong(group->members, remains));
 }
 
 kj::Promise<std::vector<MemberFragments>> statFragments(OstTable& osts, kj::Timer& timer,

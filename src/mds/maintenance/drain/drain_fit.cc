@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "mds/cluster/placement/placers.h"
-#include "mds/cluster/replication/chain_service.h"
+#include "mds/state/model/records.h"
 #include "protocol/space_reserve.h"
 #include "striping/code_rule.h"
 #include "trainfs/base/logging.h"

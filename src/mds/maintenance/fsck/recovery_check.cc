@@ -15,6 +15,7 @@
 #include "mds/state/namespace/reserved_numbers.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/namespace/trash/kept_inodes.h"
+#include "protocol/group_rows.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -123,23 +124,20 @@ kj::Promise<void> RecoveryCheck::examineGroup(ChainId group, const Expected& exp
   const ChainRow row = *present;
   const auto members =
       co_await statFragments(parts_.osts, parts_.timer, row, expected.objects, kOstCheckTimeout);
-  std::set<uint32_t> unknown;  // fragments that a member without a reply may have
-  for (const ChainMember& member : row.members) {
+  // The fragments that a member without a reply may have.
+  const FragmentSet unknown = fragmentsAmong(row.members, [&](const ChainMember& member) {
     const auto reply = std::ranges::find(members, member.ost, &MemberFragments::ost);
-    if (!parts_.osts.isLost(member.ost) && (reply == members.end() || reply->found.empty()))
-      unknown.insert(member.fragment);
-  }
+    return !parts_.osts.isLost(member.ost) && (reply == members.end() || reply->found.empty());
+  });
   seen_ += expected.objects.size();
   for (size_t i = 0; i < expected.objects.size(); ++i) {
-    std::set<uint32_t> fragments;
-    for (const MemberFragments& member : members) {
-      if (member.found.empty()) continue;
+    const FragmentSet fragments = fragmentsAmong(members, [i](const MemberFragments& member) {
+      if (member.found.empty()) return false;
       const auto& found = member.found[i];
-      if (found.error == 0 && found.exists && !found.unsealed) fragments.insert(member.fragment);
-    }
-    if (fragments.size() >= codeOf(group).data) continue;
-    fragments.insert(unknown.begin(), unknown.end());
-    if (fragments.size() < codeOf(group).data)
+      return found.error == 0 && found.exists && !found.unsealed;
+    });
+    if (areEnoughFor(group, fragments)) continue;
+    if (!areEnoughFor(group, fragments | unknown))
       isGone[expected.files[i].first] = true;
     else
       skip(lines, group, "too many of its members are down");

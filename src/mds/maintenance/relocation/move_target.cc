@@ -22,14 +22,6 @@ Refusal keepPartOnMdt(Layout& target, const Layout& source) {
   return {};
 }
 
-// The file gets the setting of the target, so a move can remove it. One that it has already may
-// stay.
-Refusal admitParitySetting(const Layout& target, const Layout& source, const Choices& choices) {
-  if (!target.parity || target.parity == source.parity) return {};
-  auto admitted = choices.admitCode(target.parity, target.components.back().pool);
-  return {admitted.error, std::move(admitted.message)};
-}
-
 Refusal checkNamedOsts(const Component& component, const OstTable& osts) {
   auto named = component.ostList;
   if (component.stripeOffset != kAnyOst) named.push_back(component.stripeOffset);
@@ -46,8 +38,11 @@ Refusal admitTarget(Layout& target, const Node& file, const Choices& choices,
   if (target.components.empty()) return {EINVAL, "the new layout has no components"};
   if (target.isEncoded())
     return {EINVAL, "a layout cannot name parity groups; use `tfs migrate --parity`"};
-  if (auto refusal = admitParitySetting(target, file.layout(), choices); refusal.error != 0)
-    return refusal;
+  // The file gets the setting of the target, so a move can remove it. One that it has already may
+  // stay.
+  if (target.parity != file.layout().parity)
+    if (auto admitted = choices.admitParitySetting(target); admitted.error != 0)
+      return {admitted.error, std::move(admitted.message)};
   if (auto refusal = keepPartOnMdt(target, file.layout()); refusal.error != 0) return refusal;
   for (auto& component : target.components) {
     if (auto refusal = checkNamedOsts(component, osts); refusal.error != 0) return refusal;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "mds/cluster/map/ost_figures.h"
-#include "mds/cluster/replication/chain_service.h"
+#include "mds/state/model/records.h"
 #include "process/host_counters.h"
 #include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"

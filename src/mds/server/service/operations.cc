@@ -51,13 +51,6 @@ bool isShared(const Operation& op, const View& view) {
   return record && record->isRegular() && decodeLayoutOf(*record).isShared();
 }
 
-Status admitParitySetting(const Choices& choices, const Layout& layout) {
-  if (!layout.parity) return Done{};
-  const int error = choices.admitCode(layout.parity, layout.components.back().pool).error;
-  if (error != 0) return Errno(error);
-  return Done{};
-}
-
 // What is made in it may inherit from its attributes.
 bool changesDirectory(const Operation& op, const View& view) {
   auto record = findInode(view, inodeChangedBy(op));
@@ -630,7 +623,7 @@ Status Operations::prepareCreate(CreateOp& op, const Session& session) {
     auto parsed = striping::parseLayout(op.layoutText);
     if (!parsed.error.empty()) return Errno(EINVAL);
     if (auto good = parts_.choices.admitCopies(parsed.layout); !good) return good;
-    if (auto good = admitParitySetting(parts_.choices, parsed.layout); !good) return good;
+    if (int error = parts_.choices.admitParitySetting(parsed.layout).error) return Errno(error);
     op.layout = std::move(parsed.layout);
   } else if (regular) {
     op.layout = inheritedLayout(*parts_.store.snapshot(), op.parent, parts_.mdts.rootLayout());
@@ -697,7 +690,7 @@ Result<Layout> Operations::newLayout(const Node& node, std::string_view text,
   if (!striping::checkPools(parsed.layout, parts_.osts.config().pools).empty())
     return Errno(EINVAL);
   if (auto good = parts_.choices.admitCopies(parsed.layout); !good) return good.error();
-  if (auto good = admitParitySetting(parts_.choices, parsed.layout); !good) return good.error();
+  if (int error = parts_.choices.admitParitySetting(parsed.layout).error) return Errno(error);
   if (!S_ISREG(node.attributes.mode)) return parsed.layout;
   parts_.tiers.place(parsed.layout, node.attributes.inode);
   return parts_.choices.place(parsed.layout, session.node);

@@ -98,6 +98,10 @@ struct OstRecord {
   uint64_t start = 0;  // of the OST, the last that was accepted
   std::string node, rack;
 };
+// What fails together with the OST.
+inline const std::string& nodeOf(const OstRecord& ost) {
+  return ost.node.empty() ? ost.host : ost.node;
+}
 std::string encodeOst(const OstRecord& ost);
 OstRecord decodeOst(std::string_view bytes);
 
