@@ -2,21 +2,26 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "admin/cluster/file_systems.h"
 #include "protocol/group_rows.h"
 #include "striping/code_rule.h"
 #include "striping/pools.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
 namespace {
 
 constexpr size_t kChainsNamedMax = 5;
 
+bool hasEverLostDisk(const ClusterStatus& status, uint32_t ost) {
+  return std::ranges::count(status.config.lostTargets, ost, &LostTarget::index) != 0;
+}
+
 // A new disk has replaced the OST's at some time, and the member awaits a rebuild.
 bool seemsReplaced(const ClusterStatus& status, const ChainMember& member) {
-  return !member.complete && !member.serves() &&
-         std::ranges::count(status.config.lostTargets, member.ost, &LostTarget::index) != 0;
+  return !member.complete && !member.serves() && hasEverLostDisk(status, member.ost);
 }
 
 // It is the target of an unfinished member move. Any other new member may still have its fragments:
@@ -60,6 +65,31 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
   return !areEnoughFor(row.id, fragmentsAmong(row.members, remains));
 }
 
+bool servesRemains(const ChainRow& row) {
+  return row.isGroup() && std::ranges::any_of(row.members, [](const ChainMember& member) {
+           return member.serves() && member.isNew;
+         });
+}
+
+bool mayHaveCorruptFragments(const TargetStatus& ost) {
+  const auto& listed = ost.scrub.corruptObjects;
+  return ost.scrub.corrupt > listed.size() ||
+         std::ranges::any_of(listed, [](const ObjectId& id) { return fragmentOf(id).has_value(); });
+}
+
+bool mayLackObjects(const ClusterStatus& status, const ChainRow& row) {
+  const auto hasLostDisk = [&status](uint32_t ost) { return hasEverLostDisk(status, ost); };
+  const auto disks = std::ranges::count_if(row.members, hasLostDisk, &ChainMember::ost) +
+                     std::ranges::count_if(row.former, hasLostDisk);
+  if (!row.isGroup()) return std::cmp_greater_equal(disks, row.copies());
+  const auto reportsFragments = [&status](const ChainMember& member) {
+    const auto* ost = findOst(status, member.ost);
+    return ost != nullptr && mayHaveCorruptFragments(*ost);
+  };
+  return disks > codeOf(row.id).parity || servesRemains(row) ||
+         std::ranges::any_of(row.members, reportsFragments);
+}
+
 LossOutcome outcomeOfLoss(const ClusterStatus& status, const ChainRow& row,
                           const std::set<uint32_t>& osts) {
   std::set<uint32_t> useless = osts;
@@ -76,6 +106,7 @@ ChainHealth groupHealthOf(const ClusterStatus& status, const ChainRow& row) {
   if (margin < 0) return isBeyondRepair(status, row) ? kLost : kUnavailable;
   const auto members = copiesIn(status, row);
   if (margin == codeOf(row.id).parity) {
+    if (servesRemains(row)) return kRebuilding;
     const bool moving =
         members.size() > membersOf(row.id) || std::ranges::any_of(members, &Copy::leaving);
     return moving ? kMoving : kHealthy;

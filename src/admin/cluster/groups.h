@@ -21,6 +21,16 @@ int marginOf(const ClusterStatus& status, const ChainRow& row,
 bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
                     const std::set<uint32_t>& alsoLost = {});
 
+// Whether a group serves what its disks still have, because it lost too many fragments to rebuild.
+bool servesRemains(const ChainRow& row);
+
+// Whether the scrub of that OST has reported fragments, or more objects than it lists.
+bool mayHaveCorruptFragments(const TargetStatus& ost);
+
+// Whether single objects may be gone although the row looks healthy: more of its present and former
+// members have lost a disk than it can bear at once, or the scrub of a group's member says so.
+bool mayLackObjects(const ClusterStatus& status, const ChainRow& row);
+
 // What declaring `osts` lost would do to a chain or group that has one of them.
 enum class LossOutcome : uint8_t {
   kLost,     // or left with stale data

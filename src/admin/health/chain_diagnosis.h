@@ -42,6 +42,7 @@ class ChainDiagnosis {
     if (!rows.absentOsts.empty()) text += "; not serving: " + ostList(rows.absentOsts);
     return text;
   }
+  std::string findLost() const { return "tfs find " + path_ + " -type f -lost"; }
 
   const ClusterStatus& status_;
   const RebuildProgress progress_;

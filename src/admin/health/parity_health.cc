@@ -45,9 +45,14 @@ void ParityDiagnosis::checkOutages() {
         causeOf(groups, "have lost more fragments than their parity can replace"),
         "reads of their files fail with EIO",
         fmt::format("if a lost disk still works: tfs ost found OST {}; otherwise list the files to "
-                    "restore before you replace a disk: tfs find {} -type f -lost; afterwards "
-                    "use: tfs fsck {}",
-                    source_, path_, path_));
+                    "restore: {}",
+                    source_, findLost()));
+  if (summary_.servingRemains != 0)
+    add(Severity::kDegraded, "parity_rebuilding_after_loss",
+        causeOf({.count = summary_.servingRemains},
+                "had too few complete fragments for a rebuild, and serve what is left"),
+        "reads of the files that have lost too many fragments fail with EIO",
+        "list the files to restore: " + findLost());
 }
 
 void ParityDiagnosis::checkMargins() {
@@ -131,6 +136,7 @@ ParitySummary summarizeParity(const ClusterStatus& status) {
     else if (health == ChainHealth::kDegraded)
       summary.withMargin.add(status, row);
     if (std::ranges::any_of(copiesIn(status, row), &Copy::syncs)) ++summary.syncing;
+    if (servesRemains(row)) ++summary.servingRemains;
   }
   return summary;
 }

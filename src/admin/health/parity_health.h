@@ -15,6 +15,7 @@ struct ParitySummary {
   StateTallies groups;
   ChainTally withMargin, withoutMargin;  // the readable groups that lack a fragment
   size_t syncing = 0;                    // groups with a member that is being rebuilt
+  size_t servingRemains = 0;             // see servesRemains()
   std::optional<int> leastMargin;        // of the groups that are not lost
 };
 ParitySummary summarizeParity(const ClusterStatus& status);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/groups.h"
 #include "admin/health/chain_diagnosis.h"
 #include "admin/output/counts.h"
 #include "striping/rebuild_space.h"
@@ -47,8 +48,9 @@ void ReplicationDiagnosis::checkOutages() {
     if (summary_.needForce != 0)
       remedy += fmt::format(
           "; {} chains have no copy that is known to be complete, and wait until you accept "
-          "one: tfs chain force --all {} (after --all, name the OST that has served last)",
-          summary_.needForce, source_);
+          "one: tfs chain force --all {} (after --all, name the OST that has served last); if all "
+          "disks of a chain were replaced, then list the files to restore: {}",
+          summary_.needForce, source_, findLost());
     add(Severity::kUnavailable, "chains_unavailable",
         causeOf(ChainHealth::kUnavailable, "have no serving copy"),
         "reads and writes of their files wait", remedy);
@@ -61,8 +63,7 @@ void ReplicationDiagnosis::checkOutages() {
   if (any(ChainHealth::kLost))
     add(Severity::kNotice, "chains_lost",
         causeOf(ChainHealth::kLost, "have all their copies on lost OSTs"),
-        "the data of their files is gone",
-        "remove or restore the files: tfs find " + path_ + " -type f -lost");
+        "the data of their files is gone", "remove or restore the files: " + findLost());
 }
 
 void ReplicationDiagnosis::checkRedundancy() {
@@ -134,23 +135,30 @@ void ReplicationDiagnosis::checkRebuildSpace() {
 void ReplicationDiagnosis::checkScrub() {
   std::set<uint32_t> osts;
   uint64_t corrupt = 0;
+  bool ofFragments = false;
   for (const auto& ost : status_.osts) {
     if (ost.scrub.corrupt == 0 || !ost.diskFault.empty() || isLost(status_, ost)) continue;
     osts.insert(ost.index);
     corrupt += ost.scrub.corrupt;
+    ofFragments = ofFragments || mayHaveCorruptFragments(ost);
   }
   if (corrupt == 0) return;
+  const std::string lostFiles =
+      ofFragments && summary_.parity.groups.total != 0
+          ? "; list all files that have lost too many fragments: " + findLost()
+          : "";
   add(Severity::kDegraded, "objects_corrupt",
       fmt::format("the scrubber could not repair {} on {}", counted(corrupt, "corrupt object"),
                   ostList(osts)),
       fmt::format("reads of the corrupt blocks fail with EIO, unless {}",
                   summary_.parity.groups.total == 0 ? "another copy is intact"
                                                     : "other OSTs can supply them"),
-      fmt::format("list the files: tfs scrub status {0}; if the log of the OSS says that they have "
-                  "lost their checksums, see --recompute-checksums in trainfs-oss(8); otherwise "
-                  "remove them, also from the trash, or restore them; then check again: "
-                  "tfs scrub start --wait {0}",
-                  path_));
+      fmt::format(
+          "list the files: tfs scrub status {0}{1}; if the log of the OSS says that they have "
+          "lost their checksums, see --recompute-checksums in trainfs-oss(8); otherwise "
+          "remove them, also from the trash, or restore them; then check again: "
+          "tfs scrub start --wait {0}",
+          path_, lostFiles));
 }
 
 }  // namespace

@@ -1,12 +1,16 @@
 // How tfs judges parity groups.
 #include <catch2/catch_test_macros.hpp>
+#include <cerrno>
 #include <cstdint>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "admin/cluster/groups.h"
 #include "admin/health/replication.h"
+#include "tfs/find/lost_objects.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs::parity_health_test {
 
@@ -116,6 +120,49 @@ TEST_CASE("the preview of a loss counts incomplete members, unless their group i
   for (uint8_t ost = 0; ost < 5; ++ost) makeNew(ost);
   CHECK(outcomeOfLoss(status, row, {0, 1}) == kWaiting);
   CHECK(outcomeOfLoss(status, row, {0, 1, 2}) == kLost);
+}
+
+TEST_CASE("a group that serves again after a loss is reported") {
+  auto status = encodedCluster();
+  auto& row = status.chains[0];
+  SECTION("while its new members serve") {
+    for (uint8_t ost = 0; ost < 3; ++ost) row.members[ost].isNew = true;
+    CHECK(findingsOf(status) == "1:parity_rebuilding_after_loss");
+    CHECK(summarizeReplication(status).pending() == 1);
+  }
+  SECTION("by the scrub of a member") {
+    status.osts[4].scrub = {.corrupt = 1, .corruptObjects = {fragmentId({}, 4)}};
+    CHECK(findingsOf(status) == "1:objects_corrupt");
+  }
+  CHECK(diagnoseReplication({}, status).at(0).remedy.find("-type f -lost") != std::string::npos);
+  CHECK(mayLackObjects(status, row));
+}
+
+TEST_CASE("find reads only the files of groups that may have lost objects") {
+  auto status = encodedCluster();
+  const Layout layout{
+      .components = {{.stripeBytes = 4 * kMiB, .chains = {kGroup}, .exists = {true}}},
+      .code = codeOf(kGroup)};
+  std::vector<uint64_t> read;
+  int complaint = 0;
+  const Candidate file{.failsToRead =
+                           [&read](const std::vector<uint64_t>& offsets) {
+                             read = offsets;
+                             return std::optional(true);
+                           },
+                       .complain = [&complaint](int code, const auto&) { complaint = code; }};
+  for (const uint32_t ost : {0U, 1U, 8U})
+    status.config.lostTargets.push_back({.index = ost, .uuid = "the former disk"});
+  CHECK(hasLostObject(file, layout, status) == std::optional(false));
+  CHECK(read.empty());
+
+  status.chains[0].former = {8};
+  CHECK(hasLostObject(file, layout, status) == std::optional(true));
+  CHECK(read == std::vector<uint64_t>{0, kMiB, 2 * kMiB, 3 * kMiB});
+
+  status.osts[5].active = false;  // the read could wait for it
+  CHECK(!hasLostObject(file, layout, status).has_value());
+  CHECK(complaint == EHOSTDOWN);
 }
 
 TEST_CASE("only the successor of a missing fragment counts as a rebuild") {

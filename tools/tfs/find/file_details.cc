@@ -5,6 +5,7 @@
 #include <linux/limits.h>
 #include <sys/ioctl.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
@@ -23,6 +24,8 @@ void FileDetails::attachTo(Candidate& candidate) {
   candidate.mdts = [this] { return mdts(); };
   candidate.xattrNames = [this] { return xattrNames(); };
   candidate.xattr = [this](const std::string& name) { return xattr(name); };
+  candidate.failsToRead = [this](const auto& offsets) { return failsToRead(offsets); };
+  candidate.complain = [this](int code, const std::string& why) { complain_(code, why); };
 }
 
 void FileDetails::fail(int code) const {
@@ -89,6 +92,27 @@ std::optional<std::string> FileDetails::xattr(const std::string& name) const {
       lgetxattr(visit_.reachable().c_str(), name.c_str(), value.data(), value.size());
   if (length >= 0) return value.substr(0, length);
   if (errno != ENODATA) fail(errno);
+  return std::nullopt;
+}
+
+// Returns 0 or the first errno. It bypasses the page cache, and does not count as heat.
+int FileDetails::readAt(const std::vector<uint64_t>& offsets) const {
+  const int mode = O_RDONLY | O_DIRECT | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC;
+  const std::string path = visit_.reachable();
+  Descriptor file(open(path.c_str(), mode | O_NOATIME));
+  if (!file && errno == EPERM) file = Descriptor(open(path.c_str(), mode));
+  if (!file) return errno;
+  for (const uint64_t offset : offsets)
+    if (char byte = 0; pread(*file, &byte, 1, static_cast<off_t>(offset)) < 0) return errno;
+  return 0;
+}
+
+// An eviction also gives EIO, but not for a descriptor that is opened afterwards.
+std::optional<bool> FileDetails::failsToRead(const std::vector<uint64_t>& offsets) const {
+  int error = readAt(offsets);
+  if (error == EIO) error = readAt(offsets);
+  if (error == 0 || error == EIO) return error == EIO;
+  fail(error);
   return std::nullopt;
 }
 

@@ -1,6 +1,7 @@
 // Fetches what `tfs find` seldom needs of a file. One object serves one visit.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -26,6 +27,8 @@ class FileDetails {
   std::vector<uint16_t> mdts();
   std::optional<std::vector<std::string>> xattrNames() const;
   std::optional<std::string> xattr(const std::string& name) const;
+  std::optional<bool> failsToRead(const std::vector<uint64_t>& offsets) const;
+  int readAt(const std::vector<uint64_t>& offsets) const;
   void fail(int code) const;
 
   const Visit& visit_;

@@ -197,7 +197,7 @@ matches 1M) and ages are rounded down (36 hours match 1 day).
   -copies, -N [+-]N      number of copies of the stripe with the fewest; also -mirror-count
   -parity CODE           is encoded as 4+2 or 6+3, or is a directory with that setting; or none
   -chain CHAIN           has a stripe on this chain (see 'tfs chain')
-  -lost                  has a stripe whose copies are all on OSTs that are declared lost
+  -lost                  has a stripe whose data is gone with lost or replaced disks
   -stripe-count, -c [+-]N    stripe count of the last component that has objects, or of a
                              directory's own default layout
   -stripe-size, -S [+-]N     the same for the stripe size, in bytes or with a suffix

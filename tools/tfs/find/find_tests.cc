@@ -14,8 +14,10 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/groups.h"
 #include "admin/output/sizes.h"
+#include "striping/layout.h"
 #include "tfs/find/find_details.h"
 #include "tfs/find/find_times.h"
+#include "tfs/find/lost_objects.h"
 #include "tiering/parity_rule.h"
 #include "trainfs/base/values.h"
 
@@ -329,13 +331,20 @@ Test emptiness() {
 }
 
 Test lostData() {
-  return onStripes([](const Candidate& file, ChainId chain) -> std::optional<bool> {
+  auto byRows = onStripes([](const Candidate& file, ChainId chain) -> std::optional<bool> {
     const ClusterStatus* status = file.cluster();
     auto osts = ostsOf(status, chain);
     if (status == nullptr || osts.empty()) return std::nullopt;
     if (isParityGroup(chain)) return isUndecodable(*status, chain, {});
     return std::ranges::all_of(osts, [&](uint32_t ost) { return isLostOst(*status, ost); });
   });
+  return [byRows](const Candidate& file) -> std::optional<bool> {
+    const auto isGone = byRows(file);
+    if (isGone != false || file.type != DT_REG) return isGone;
+    const Layout* layout = file.layout();
+    if (!striping::anyExists(*layout)) return false;
+    return hasLostObject(file, *layout, *file.cluster());
+  };
 }
 
 MakeTest findTest(const std::string& name) {

@@ -33,6 +33,9 @@ struct Candidate {
   std::function<std::vector<uint16_t>()> mdts;  // that store a directory's entries
   std::function<std::optional<std::vector<std::string>>()> xattrNames;
   std::function<std::optional<std::string>(const std::string&)> xattr;
+  // Whether a read at one of these offsets fails with EIO.
+  std::function<std::optional<bool>(const std::vector<uint64_t>&)> failsToRead;
+  std::function<void(int, const std::string&)> complain;  // an errno and its explanation
 };
 
 // Nothing: what the test needs cannot be told. Such a file matches neither a test nor its negation.
