@@ -2,27 +2,26 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "admin/cluster/file_systems.h"
+#include "protocol/group_rows.h"
 #include "striping/code_rule.h"
 #include "striping/pools.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::tfs {
 namespace {
 
 constexpr size_t kChainsNamedMax = 5;
 
-// A new disk has replaced the OST's at some time, and the member awaits a rebuild.
-bool seemsReplaced(const ClusterStatus& status, const ChainMember& member) {
-  return !member.complete && !member.serves() &&
-         std::ranges::count(status.config.lostTargets, member.ost, &LostTarget::index) != 0;
+bool hasEverLostDisk(const ClusterStatus& status, uint32_t ost) {
+  return std::ranges::count(status.config.lostTargets, ost, &LostTarget::index) != 0;
 }
 
-// A recovered MDT0 marks all members like this until they report. That says nothing about disks.
-bool looksSuspended(const ChainRow& row) {
-  return std::ranges::all_of(row.members, [](const ChainMember& member) {
-    return member.isNew && !member.complete && !member.getsChanges();
-  });
+// A new disk has replaced the OST's at some time, and the member awaits a rebuild.
+bool seemsReplaced(const ClusterStatus& status, const ChainMember& member) {
+  return !member.complete && !member.serves() && hasEverLostDisk(status, member.ost);
 }
 
 // It is the target of an unfinished member move. Any other new member may still have its fragments:
@@ -57,14 +56,48 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
   // A group without a lost OST serves what its disks still have once they are all up. Until then,
   // a replacement long ago is no evidence against them.
   const bool mayRecover =
-      row.isGroup() && (looksSuspended(row) || std::ranges::none_of(row.members, isGone));
-  std::set<uint32_t> fragments;
-  for (const auto& member : row.members) {
-    if (isGone(member)) continue;
-    if (!mayRecover && (member.isNew || !row.isGroup()) && seemsReplaced(status, member)) continue;
-    if (!isUnfinishedSuccessor(row, member)) fragments.insert(member.fragment);
-  }
-  return fragments.size() < (row.isGroup() ? codeOf(row.id).data : 1U);
+      looksSuspended(row) || (row.isGroup() && std::ranges::none_of(row.members, isGone));
+  const auto remains = [&](const ChainMember& member) {
+    const bool isReplaced =
+        !mayRecover && (member.isNew || !row.isGroup()) && seemsReplaced(status, member);
+    return !isGone(member) && !isReplaced && !isUnfinishedSuccessor(row, member);
+  };
+  return !areEnoughFor(row.id, fragmentsAmong(row.members, remains));
+}
+
+bool servesRemains(const ChainRow& row) {
+  return row.isGroup() && std::ranges::any_of(row.members, [](const ChainMember& member) {
+           return member.serves() && member.isNew;
+         });
+}
+
+bool mayHaveCorruptFragments(const TargetStatus& ost) {
+  const auto& listed = ost.scrub.corruptObjects;
+  return ost.scrub.corrupt > listed.size() ||
+         std::ranges::any_of(listed, [](const ObjectId& id) { return fragmentOf(id).has_value(); });
+}
+
+bool mayLackObjects(const ClusterStatus& status, const ChainRow& row) {
+  const auto hasLostDisk = [&status](uint32_t ost) { return hasEverLostDisk(status, ost); };
+  const auto disks = std::ranges::count_if(row.members, hasLostDisk, &ChainMember::ost) +
+                     std::ranges::count_if(row.former, hasLostDisk);
+  if (!row.isGroup()) return std::cmp_greater_equal(disks, row.copies());
+  const auto reportsFragments = [&status](const ChainMember& member) {
+    const auto* ost = findOst(status, member.ost);
+    return ost != nullptr && mayHaveCorruptFragments(*ost);
+  };
+  return disks > codeOf(row.id).parity || servesRemains(row) ||
+         std::ranges::any_of(row.members, reportsFragments);
+}
+
+LossOutcome outcomeOfLoss(const ClusterStatus& status, const ChainRow& row,
+                          const std::set<uint32_t>& osts) {
+  std::set<uint32_t> useless = osts;
+  if (!looksSuspended(row))
+    for (const auto& member : row.members)
+      if (!member.complete && !member.serves()) useless.insert(member.ost);
+  if (isBeyondRepair(status, row, useless)) return LossOutcome::kLost;
+  return marginOf(status, row, osts) < 0 ? LossOutcome::kWaiting : LossOutcome::kRebuilt;
 }
 
 ChainHealth groupHealthOf(const ClusterStatus& status, const ChainRow& row) {
@@ -73,6 +106,7 @@ ChainHealth groupHealthOf(const ClusterStatus& status, const ChainRow& row) {
   if (margin < 0) return isBeyondRepair(status, row) ? kLost : kUnavailable;
   const auto members = copiesIn(status, row);
   if (margin == codeOf(row.id).parity) {
+    if (servesRemains(row)) return kRebuilding;
     const bool moving =
         members.size() > membersOf(row.id) || std::ranges::any_of(members, &Copy::leaving);
     return moving ? kMoving : kHealthy;

@@ -2,7 +2,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <bit>
 #include <cerrno>
 #include <chrono>
 #include <cstdint>
@@ -10,6 +9,7 @@
 #include <vector>
 
 #include "client/oss/replica_table.h"
+#include "protocol/group_rows.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/fragments.h"
 
@@ -21,18 +21,15 @@ void ReplicaTable::takeGroupRow(const ChainRow& row) {
   if (row.epoch <= chain.route.head().epoch) return;
   chain.members.clear();
   chain.holders.clear();
-  const auto hasData = [](const ChainMember& member) {
-    return member.serves() || member.complete || !member.isNew;
-  };
-  // A recovered MDT0 marks all members as new until they report, so any of them may have its data.
-  const bool isSuspended = std::ranges::none_of(row.members, hasData);
+  const bool isSuspended = looksSuspended(row);
   for (const ChainMember& member : row.members) {
     if (member.fragment >= codeOf(row.id).fragments()) continue;
+    const bool hasData = isSuspended || member.serves() || member.complete || !member.isNew;
     chain.members.push_back(&ostAt(member.ost));
     chain.holders.push_back({.ost = chain.members.back(),
                              .fragment = member.fragment,
                              .serves = member.serves(),
-                             .hasData = isSuspended || hasData(member)});
+                             .hasData = hasData});
   }
   chain.route.head_.store({.ost = kNoHead, .epoch = row.epoch}, std::memory_order_release);
 }
@@ -72,14 +69,13 @@ bool ReplicaTable::servesFragment(const Request& request) const {
 }
 
 bool ReplicaTable::isGroupDown(uint16_t mdt, ChainId group, const Chain& chain) {
-  uint32_t answering = 0;
-  uint32_t existing = 0;
-  for (const Holder& holder : chain.holders) {
-    if (stateOf(mdt, holder) == FragmentState::kLost) continue;
-    existing |= 1U << holder.fragment;
-    if (holder.serves && holder.ost->in(mdt).active) answering |= 1U << holder.fragment;
-  }
-  return std::popcount(answering) < codeOf(group).data && answering != existing;
+  const auto exists = [mdt](const Holder& holder) {
+    return stateOf(mdt, holder) != FragmentState::kLost;
+  };
+  const FragmentSet answering = fragmentsAmong(chain.holders, [&](const Holder& holder) {
+    return exists(holder) && holder.serves && holder.ost->in(mdt).active;
+  });
+  return !areEnoughFor(group, answering) && answering != fragmentsAmong(chain.holders, exists);
 }
 
 std::vector<CopyPlace> ReplicaTable::servingHolders(uint16_t mdt, ChainId group) const {
@@ -118,14 +114,12 @@ std::optional<std::chrono::milliseconds> ReplicaTable::chooseHolder(Request& req
 
 // Decoding reads K times as much, so it does not help if the other members are slow too.
 ReplicaTable::Alternative ReplicaTable::otherFragments(const Request& request, const Chain& chain) {
-  uint32_t fast = 0;
-  for (const Holder& holder : chain.holders) {
-    if (holder.ost->index != request.ost && stateOf(request.mdt, holder) == FragmentState::kReady &&
-        holder.ost->health.readTimeout() < kReadTimeoutMost)
-      fast |= 1U << holder.fragment;
-  }
-  return std::popcount(fast) >= codeOf(request.chain).data ? Alternative::kHealthy
-                                                           : Alternative::kDoubtful;
+  const FragmentSet fast = fragmentsAmong(chain.holders, [&request](const Holder& holder) {
+    return holder.ost->index != request.ost &&
+           stateOf(request.mdt, holder) == FragmentState::kReady &&
+           holder.ost->health.readTimeout() < kReadTimeoutMost;
+  });
+  return areEnoughFor(request.chain, fast) ? Alternative::kHealthy : Alternative::kDoubtful;
 }
 
 void ReplicaTable::failFragment(Request& request, ReadMove reason, TimePoint now) {
