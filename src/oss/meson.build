@@ -25,6 +25,7 @@ oss_core_lib = static_library('oss_core',
 oss_chain_lib = static_library('oss_chain',
   'chain/head.cc', 'chain/head_reconcile.cc', 'chain/head_resync.cc', 'chain/head_settle.cc', 'chain/marks.cc',
   'chain/member.cc', 'chain/replicas.cc', 'chain/head_vote.cc', 'chain/head_clone.cc',
+  'chain/peer_queries.cc', 'chain/replicas_upkeep.cc',
   include_directories: includes, dependencies: base)
 oss_parity_lib = static_library('oss_parity',
   'parity/checksum_table.cc', 'parity/fragment_rebuild.cc', 'parity/fragment_repair.cc', 'parity/fragment_sources.cc',

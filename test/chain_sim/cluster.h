@@ -39,6 +39,7 @@ struct Object {
   uint32_t destroying = 0;    // requests that have not succeeded yet
   bool rotted = false;        // one replica has been corrupted
   bool unrepairable = false;  // the head found no valid copy of a block during a resync
+  bool recoverable = false;   // even so, because the absent OSTs have that block
   // A corrupt block was being changed during a crash or a failed write, so it has got a new
   // checksum. The design accepts that.
   bool undetectable = false;

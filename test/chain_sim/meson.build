@@ -3,6 +3,7 @@ chain_sim_product = []
 foreach source : [
     'oss/chain/head.cc', 'oss/chain/head_reconcile.cc', 'oss/chain/head_resync.cc', 'oss/chain/head_settle.cc',
     'oss/chain/head_vote.cc', 'oss/chain/head_clone.cc', 'oss/store/block_set.cc',
+    'oss/chain/peer_queries.cc', 'oss/chain/replicas_upkeep.cc',
     'oss/chain/marks.cc', 'oss/chain/member.cc', 'oss/chain/replicas.cc', 'oss/loop/reactor.cc',
     'oss/store/block_sums.cc', 'oss/store/chain_board.cc', 'oss/store/object_list.cc', 'oss/store/object_record.cc',
     'oss/store/object_store.cc', 'oss/store/object_store_lost.cc', 'oss/store/object_store_replica.cc',

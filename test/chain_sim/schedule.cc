@@ -255,6 +255,7 @@ void Schedule::run() {
   if (world_.failure.empty() && isIntact && world_.chance(30)) rotIndexOfAbsentMember();
   if (world_.failure.empty() && isIntact && world_.chance(30)) rotIndexOfLoneHead();
   if (world_.failure.empty() && isIntact && world_.chance(40)) loseChanges();
+  if (world_.failure.empty() && isIntact && world_.chance(30)) loseByMistake();
   if (world_.tracing) traceState();
 }
 
@@ -418,6 +419,42 @@ void Schedule::loseChanges() {
   healAndVerify(object);
 }
 
+// All members but one are declared lost, and that one has a corrupt block. They are found during or
+// after the rebuild, and return as former members or as new ones. No data may be lost.
+void Schedule::loseByMistake() {
+  Object& object = cluster_.objects.front();
+  const auto path = mdt_.row(object.chain).path();
+  const uint32_t survivor = path[world_.between(0, path.size() - 1)];
+  const auto file = cluster_.nodes[survivor].disk.find(object.id);
+  if (mdt_.rows().size() > 1 || !file || file->cells == 0) return;
+  // An earlier fault may have left a corrupt block that no request has read.
+  healAndVerify(object);
+  if (!world_.failure.empty() || object.unrepairable || object.undetectable) return;
+  world_.trace("FAULT: object %u rots on OST %u, and the other members are declared lost",
+               object.number, survivor);
+  world_.count(Count::kFalseLosses);
+  file->values[world_.between(0, file->cells - 1)] = kRotten;
+  object.rotted = object.recoverable = true;
+  for (const uint32_t ost : path) {
+    if (ost == survivor) continue;
+    faults_.crash(cluster_.nodes[ost], 1ms);
+    cluster_.nodes[ost].lost = true;
+  }
+  for (Node& node : cluster_.nodes) faults_.start(node);
+  advance(cluster_.term + world_.upTo(world_.oneOf<Duration>({3s, 20s})));
+  if (world_.chance(20)) clients_.startChange(object, oss::PeerOp::kDestroy);
+  for (const uint32_t ost : path) {
+    if (ost == survivor) continue;
+    world_.trace("OST %u is found", ost);
+    cluster_.nodes[ost].lost = false;
+    faults_.start(cluster_.nodes[ost]);
+    advance(world_.upTo(2s));
+  }
+  heal();
+  object.unrepairable = false;
+  healAndVerify(object);
+}
+
 void Schedule::healAndVerify(Object& object) {
   heal();
   for (const auto& member : mdt_.row(object.chain).members)
@@ -493,12 +530,25 @@ std::string Schedule::whyNotWhole() const {
   return "";
 }
 
+bool Schedule::isBeyondRepair(const Object& object) const {
+  if (object.recoverable) return false;
+  return std::ranges::any_of(mdt_.row(object.chain).members, [&](const ChainMember& member) {
+    const Disk& disk = cluster_.nodes[member.ost].disk;
+    if (!disk.has(oss::Mark::kDamaged, object.chain, object.id)) return false;
+    const auto file = disk.find(object.id);
+    return file ? std::ranges::max(file->values) > kValueMax : disk.records.contains(object.id);
+  });
+}
+
 std::string Schedule::whyNotSettled(const Object& object, const Node& node) const {
   const auto has = [&](oss::Mark mark) { return node.disk.has(mark, object.chain, object.id); };
   const bool exists = node.disk.find(object.id) != nullptr;
-  if (has(oss::Mark::kOpen)) return "is open";
+  const bool isMember = mdt_.row(object.chain).find(node.ost) != nullptr;
   if (has(oss::Mark::kOwed)) return "is owed";
-  if (exists && mdt_.row(object.chain).find(node.ost) == nullptr) return "is stray";
+  if (!isMember && has(oss::Mark::kObject) && isBeyondRepair(object)) return "";
+  if (has(oss::Mark::kOpen)) return "is open";
+  if (exists && !isMember) return "is stray";
+  if (has(oss::Mark::kDamaged) && !has(oss::Mark::kObject)) return "is gone, but marked as damaged";
   if (has(oss::Mark::kObject) != exists) return exists ? "is not listed" : "is listed but missing";
   if (node.disk.records.contains(object.id) != exists) return "does not match its record";
   if (!node.disk.isDurable(object.id)) return "is not durable";

@@ -6,6 +6,7 @@
 //   3. No abandoned write appears after size recovery; nothing truncated or destroyed returns.
 //   4. Serving replicas without an `open` mark are equal.
 //   5. Once the faults stop, every chain becomes whole, with nothing open, owed or stray.
+//      A former member keeps only the objects that are beyond repair.
 #pragma once
 
 #include <string>
@@ -41,11 +42,13 @@ class Schedule {
   void rotIndexOfAbsentMember();
   void rotIndexOfLoneHead();
   void loseChanges();
+  void loseByMistake();
   void healAndVerify(Object& object);
   void heal();
   void checkReplicas();
   void checkEqual();
   std::string whyNotWhole() const;
+  bool isBeyondRepair(const Object& object) const;
   std::string whyNotSettled(const Object& object, const Node& node) const;
   void traceState();
 

@@ -87,14 +87,7 @@ Task<Result<ChainMarks::Page>> Head::list(size_t position, Mark mark, ObjectId a
       .op = PeerOp::kList, .object = after, .offsetBytes = afterEpoch, .words = words};
   const auto reply = co_await ask(position, request);
   if (reply.error != 0) co_return Errno(reply.error);
-  ChainMarks::Page page;
-  for (size_t i = 0; i + 1 < reply.words.size(); i += 2)
-    page.objects.push_back(objectOfWords(&reply.words[i]));
-  if (reply.exists() && !page.objects.empty()) {
-    page.last = page.objects.back();
-    page.objects.pop_back();
-  }
-  co_return page;
+  co_return pageOfReply(reply);
 }
 
 // ---- peering ----

@@ -151,6 +151,7 @@ Task<Status> ChainMarks::settle(const ChainRow& row, ObjectId object, bool exist
   IndexChange change{.object = object, .mayWait = mayWait};
   change.eraseKeys.push_back(markKey(Mark::kOpen, chain, object));
   (exists ? change.addKeys : change.eraseKeys).push_back(markKey(Mark::kObject, chain, object));
+  if (!exists) change.eraseKeys.push_back(markKey(Mark::kDamaged, chain, object));
   if (row.allServe())
     change.eraseKeys.insert(change.eraseKeys.end(), cursors->begin(), cursors->end());
   else if (cursors->empty())
@@ -243,6 +244,15 @@ Task<Status> ChainMarks::change(ChainId chain, ObjectId object, std::vector<Mark
   for (const Mark mark : added) keys.addKeys.push_back(markKey(mark, chain, object));
   for (const Mark mark : erased) keys.eraseKeys.push_back(markKey(mark, chain, object));
   co_return co_await commit(std::move(keys));
+}
+
+Task<Status> ChainMarks::setDamaged(ChainId chain, ObjectId object, bool isDamaged) {
+  const auto isMarked = has(Mark::kDamaged, chain, object);
+  if (isMarked && *isMarked == isDamaged) co_return Done{};
+  std::vector<Mark> added, erased;
+  (isDamaged ? added : erased).push_back(Mark::kDamaged);
+  auto marking = change(chain, object, std::move(added), std::move(erased));
+  co_return co_await marking;
 }
 
 Task<Status> ChainMarks::erase(Mark mark, ChainId chain, std::span<const ObjectId> objects) {

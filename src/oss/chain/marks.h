@@ -1,4 +1,4 @@
-// What an OST's index records about its replicas: three sets of objects for each chain
+// What an OST's index records about its replicas: sets of objects for each chain
 // (docs/formats/ost.md). Belongs to one data worker.
 #pragma once
 
@@ -24,7 +24,7 @@ enum class Mark : uint8_t {
   kOwed = 'w',     // an absent member may lack its last change, or its removal. Of a fragment: a
                    // rebuild or repair is changing it.
   kSealed = 's',   // only of a fragment: it is complete and durable, and never changes
-  kDamaged = 'd',  // only of a fragment: it may have blocks that could not be recovered
+  kDamaged = 'd',  // it may have blocks that could not be recovered, or be lost
   kServed = 'v',   // of no object; see noteServed()
   kCursor = 'r',   // of no object; see storeCursor()
 };
@@ -51,13 +51,14 @@ class ChainMarks {
   Result<Page> list(Mark mark, ChainId chain, const ObjectId& after, WorkerShare share = {},
                     uint32_t afterEpoch = 0);
 
-  // All four are durable when they return. `mayWait`: see IndexChange.
+  // All five are durable when they return. `mayWait`: see IndexChange.
   Task<Status> open(ChainId chain, ObjectId object);
   Task<Status> settle(const ChainRow& row, ObjectId object, bool exists,
                       std::chrono::milliseconds mayWait);
   Task<Status> erase(Mark mark, ChainId chain, std::span<const ObjectId> objects);
   Task<Status> change(ChainId chain, ObjectId object, std::vector<Mark> added,
                       std::vector<Mark> erased);
+  Task<Status> setDamaged(ChainId chain, ObjectId object, bool isDamaged);
 
   // Records that the OST serves the chain, with its present verifier and this one of the chain.
   Task<Status> noteServed(ChainId chain, uint64_t chainVerifier);

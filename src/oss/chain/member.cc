@@ -68,6 +68,17 @@ ObjectId objectOfWords(const uint64_t* words) {
   return decodeObjectId(id.data());
 }
 
+ChainMarks::Page pageOfReply(const PeerReply& reply) {
+  ChainMarks::Page page;
+  for (size_t i = 0; i + 1 < reply.words.size(); i += 2)
+    page.objects.push_back(objectOfWords(&reply.words[i]));
+  if (reply.exists() && !page.objects.empty()) {
+    page.last = page.objects.back();
+    page.objects.pop_back();
+  }
+  return page;
+}
+
 Task<> sleepIn(Reactor& reactor, const ChainEpoch& epoch, std::chrono::microseconds time) {
   constexpr std::chrono::microseconds kSlice{100'000};
   for (; time.count() > 0 && !epoch.ended; time -= kSlice)
@@ -90,6 +101,7 @@ Task<> Backoff::waitLonger(const ChainEpoch& epoch) {
 Member::Member(MemberContext context)
     : MemberContext(std::move(context)),
       marks(reactor, index),
+      queries(reactor, board, links),
       settling(reactor, kSettlingMax),
       resyncing(reactor, kResyncingMax),
       copyBuffers(reactor, kCopyBuffersMax) {
@@ -292,7 +304,7 @@ Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request)
   PeerReply reply;
   Status status = Done{};
   if (mayRepeat(request.op)) {
-    status = co_await inspect(request, reply);
+    status = co_await inspect(epoch, request, reply);
   } else {
     const LocalChange running(epoch);
     if (epoch.ended) co_return PeerReply{.error = ESTALE};
@@ -415,6 +427,8 @@ Task<Status> Member::clone(ChainEpoch& epoch, const PeerRequest& request, PeerRe
 // No member has the block's data. This replica must fail reads too instead of returning older data,
 // and keeps the checksum so that a member that returns can still repair it.
 Task<Status> Member::putCorrupt(const PeerRequest& request, Admission admission) {
+  if (auto status = co_await marks.setDamaged(request.chain, request.object, true); !status)
+    co_return status;
   const std::vector<std::byte> filler(request.lengthBytes, std::byte{0xdb});
   co_return co_await store.write(request.object, request.offsetBytes, filler, request.words.data(),
                                  admission);
@@ -426,6 +440,9 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
   const bool settles = (request.flags & kPeerSettles) != 0;
   // An older head takes EIO to mean that this member has no data. The member resigns instead.
   if (lost && store.hasFile(object)) co_return Errno(EEXIST);
+  if (lost)
+    if (auto status = co_await marks.setDamaged(epoch.row.id, object, true); !status)
+      co_return status;
   awaitingResync_.erase(object);
   const auto now = co_await store.stat(object);
   const bool differs =
@@ -465,7 +482,7 @@ Task<Status> Member::sync(ObjectId object, ObjectStore::Urgency urgency, PeerRep
   co_return Done{};
 }
 
-Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
+Task<Status> Member::inspect(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {
   switch (request.op) {
     case PeerOp::kSync:
       co_return co_await sync(request.object, ObjectStore::Urgency::kNowOfReplica, reply);
@@ -476,7 +493,7 @@ Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
     case PeerOp::kFetch:
       co_return co_await fetch(request.object, request.offsetBytes, reply);
     case PeerOp::kList:
-      co_return list(request, reply);
+      co_return list(epoch, request, reply);
     case PeerOp::kProbe: {
       const FileRange range{request.offsetBytes, request.lengthBytes};
       const bool shares = co_await store.sharesBlocks(request.object, range);
@@ -534,15 +551,21 @@ Task<Status> Member::fetch(ObjectId object, uint64_t block, PeerReply& reply) {
   co_return statusOf(slice);
 }
 
-Status Member::list(const PeerRequest& request, PeerReply& reply) {
+Status Member::list(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {
   const WorkerShare asker{static_cast<uint32_t>(request.words[1]),
                           static_cast<uint32_t>(request.words[2])};
-  const auto page = marks.list(static_cast<Mark>(request.words[0]), request.chain, request.object,
-                               asker, static_cast<uint32_t>(request.offsetBytes));
+  const bool releases = (request.flags & kPeerReleases) != 0;
+  const Mark mark = releases ? Mark::kDamaged : static_cast<Mark>(request.words[0]);
+  const auto page = marks.list(mark, request.chain, request.object, asker,
+                               static_cast<uint32_t>(request.offsetBytes));
   if (!page) return page.error();
   for (const auto& object : page->objects) appendObjectWords(reply.words, object);
   if (page->last) appendObjectWords(reply.words, *page->last);
   reply.flags = presenceFlags(page->last.has_value());
+  if (!releases) return Done{};
+  reply.flags |= kPeerDamaged;
+  // The sender may have the blocks that are missing here.
+  if (!page->objects.empty()) ++epoch.checksWanted;
   return Done{};
 }
 
@@ -569,13 +592,51 @@ Task<Result<Member::Restored>> Member::restoreFromPeers(ChainEpoch& epoch, Objec
       if (position < epoch.serving) outcome = Restored::kOnlyElsewhere;
     }
   }
-  co_return outcome;
+  const auto restored = co_await restoreFromFormer(epoch, object, block);
+  if (!restored) co_return restored.error();
+  co_return *restored ? Restored::kHere : outcome;
+}
+
+// It never waits for one that is down. The stored checksum rules out a stale block.
+Task<Result<bool>> Member::restoreFromFormer(ChainEpoch& epoch, ObjectId object, uint64_t block) {
+  const PeerRequest request{
+      .op = PeerOp::kFetch, .flags = kPeerOfFormer, .object = object, .offsetBytes = block};
+  std::vector<PeerQueries::Call> calls;
+  for (const uint32_t ost : epoch.row.former)
+    if (epoch.row.find(ost) == nullptr) calls.push_back({.ost = ost, .request = request});
+  if (calls.empty()) co_return false;
+  const auto replies = co_await queries.askAll(epoch, std::move(calls));
+  if (epoch.ended) co_return Errno(ESTALE);
+  for (const PeerReply& reply : replies) {
+    if (reply.error != 0) continue;
+    const auto restored = co_await store.scrubber().restoreBlock(object, block, reply.data);
+    if (!restored || *restored) co_return restored;
+  }
+  co_return false;
+}
+
+Task<PeerReply> Member::fetchAsFormer(PeerRequest request) {
+  const auto has = marks.has(Mark::kObject, request.chain, request.object);
+  if (!has || !*has) co_return PeerReply{.error = EIO};
+  PeerReply reply;
+  if (!co_await fetch(request.object, request.offsetBytes, reply)) reply.error = EIO;
+  co_return reply;
+}
+
+// The mark makes former members keep their copies. If it cannot be stored, the next read tries
+// again.
+Task<> Member::noteDamaged(ChainEpoch& epoch, ObjectId object) {
+  const LocalChange running(epoch);
+  if (!epoch.ended) (void)co_await marks.setDamaged(epoch.row.id, object, true);
 }
 
 Task<Result<uint64_t>> Member::repair(ChainEpoch& epoch, ObjectId object, FileRange range) {
   const auto whole = co_await store.checksums(object, {0, 0});
   if (!whole) co_return Errno(co_await giveUp(epoch, object, whole.error().code()));
-  if (whole->lost) co_return Errno(EIO);
+  if (whole->lost) {
+    co_await noteDamaged(epoch, object);
+    co_return Errno(EIO);
+  }
   uint64_t repaired = 0;
   const uint64_t end = blocksOf(std::min(range.endBytes(), whole->sizeBytes));
   for (uint64_t block = range.offsetBytes / kBlockBytes; block < end; ++block) {
@@ -593,6 +654,7 @@ Task<Result<uint64_t>> Member::repair(ChainEpoch& epoch, ObjectId object, FileRa
       ++board.statistics.unrepairedBlocks;
       spdlog::error("{}: chain {}: object {}, block {}: no reachable copy matches its checksum",
                     name, chainName(epoch.row.id), objectIdHex(object), block);
+      co_await noteDamaged(epoch, object);
       co_return Errno(EIO);
     }
     ++repaired;

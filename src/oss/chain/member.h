@@ -12,6 +12,7 @@
 
 #include "oss/chain/marks.h"
 #include "oss/chain/peer_message.h"
+#include "oss/chain/peer_queries.h"
 #include "oss/store/chain_board.h"
 #include "oss/store/object_store.h"
 #include "trainfs/base/space.h"
@@ -20,6 +21,8 @@ namespace trainfs::oss {
 
 // Replicas are compared this many blocks at a time, about 8 MiB.
 inline constexpr uint64_t kWindowBlocks = kChunkBlocks / 4;
+// A former member that must keep data asks again at least this often.
+inline constexpr std::chrono::seconds kReleaseRetryPauseMax{1800};
 
 struct ChainLimits {
   std::chrono::milliseconds settleAfter{5000};   // without a change
@@ -92,8 +95,11 @@ class Member : public MemberContext {
   Task<PeerReply> call(ChainEpoch& epoch, size_t position, PeerRequest request);
   // Rewrites the corrupt blocks in the range from other replicas. The OST resigns (ESTALE) and is
   // resynced if the whole replica is unusable, or if it cannot rewrite a block that another serving
-  // member has. EIO: no member has the data. Returns the number of blocks that were rewritten.
+  // member has. EIO: no member or former member has the data, and the replica is marked as damaged.
+  // Returns the number of blocks that were rewritten.
   Task<Result<uint64_t>> repair(ChainEpoch& epoch, ObjectId object, FileRange range);
+  // Answers a kFetch with kPeerOfFormer.
+  Task<PeerReply> fetchAsFormer(PeerRequest request);
   // The replica cannot be used. Returns ESTALE if this OST leaves the chain to be resynced, and
   // `error` if it is the only serving member. That member returns ESTALE too if it has made a
   // replica with a corrupt record usable for the next epoch.
@@ -112,6 +118,7 @@ class Member : public MemberContext {
   bool idle() const { return tasks_ == 0; }
 
   ChainMarks marks;
+  PeerQueries queries;
   // Shared by the chains that this OST heads.
   size_t openObjects = 0;
   Permits settling, resyncing, copyBuffers;
@@ -151,14 +158,16 @@ class Member : public MemberContext {
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> settle(ChainEpoch& epoch, ObjectId object, std::chrono::milliseconds mayWait);
   Task<Status> sync(ObjectId object, ObjectStore::Urgency urgency, PeerReply& reply);
-  Task<Status> inspect(const PeerRequest& request, PeerReply& reply);
+  Task<Status> inspect(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> checksums(const PeerRequest& request, PeerReply& reply);
   Task<Status> digest(ObjectId object, PeerReply& reply);
   Task<Status> fetch(ObjectId object, uint64_t block, PeerReply& reply);
-  Status list(const PeerRequest& request, PeerReply& reply);
+  Status list(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<PeerReply> applyCursor(ChainEpoch& epoch, const PeerRequest& request);
   Task<PeerReply> callOnce(ChainEpoch& epoch, size_t position, PeerRequest& request);
   Task<Result<Restored>> restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block);
+  Task<Result<bool>> restoreFromFormer(ChainEpoch& epoch, ObjectId object, uint64_t block);
+  Task<> noteDamaged(ChainEpoch& epoch, ObjectId object);
 
   std::map<uint32_t, TargetShare> targets_;  // by OST
   // The epoch in which this OST has marked a replica with a size conflict open, and resigned.
@@ -173,5 +182,6 @@ class Member : public MemberContext {
 // The two words of an object in a kList reply.
 void appendObjectWords(std::vector<uint64_t>& words, const ObjectId& object);
 ObjectId objectOfWords(const uint64_t* words);
+ChainMarks::Page pageOfReply(const PeerReply& reply);
 
 }  // namespace trainfs::oss

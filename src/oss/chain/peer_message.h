@@ -81,10 +81,14 @@ inline constexpr uint8_t kPeerServedEarlier = 2;
 inline constexpr uint8_t kPeerProven = 1;
 // Only in kProbe replies: on some member, a write of the range takes space because of a clone.
 inline constexpr uint8_t kPeerShares = 1;
-// Only in kFragmentChecksums: the sender wants to delete its copy of the fragment.
+// In kFragmentChecksums: the sender wants to delete its copy of the fragment. In kList: it wants to
+// delete its replicas, and asks for Mark::kDamaged. Older members list the kind in the words.
 inline constexpr uint8_t kPeerReleases = 1;
-// Only in the replies to that operation: the fragment has Mark::kDamaged, or is being rebuilt.
+// Only in the replies to those: the fragment has Mark::kDamaged, or is being rebuilt; or the list
+// is of that mark.
 inline constexpr uint8_t kPeerDamaged = 4;
+// Only in kFetch: the sender knows that the receiver is a former member, whose data may be stale.
+inline constexpr uint8_t kPeerOfFormer = 4;
 
 struct PeerRequest {
   PeerOp op = PeerOp::kProbe;

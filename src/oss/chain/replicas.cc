@@ -13,7 +13,6 @@ namespace {
 
 // A resignation waits this long for the loans to expire.
 constexpr std::chrono::milliseconds kLoanTerm{1000};
-constexpr uint32_t kDestroyingMax = 16;
 
 // One burst of reads can exhaust descriptors or memory on all members, so none resigns for that.
 bool isReplicaFault(int error) {
@@ -30,11 +29,14 @@ void Replicas::refresh() {
     if (epoch->row.isGroup()) continue;
     Chain& chain = chains_[epoch->row.id];
     if (chain.epoch == epoch) continue;
-    chain = {epoch, epoch->isHead() ? std::make_shared<Head>(member_, epoch) : nullptr};
+    chain = {.epoch = epoch,
+             .head = epoch->isHead() ? std::make_shared<Head>(member_, epoch) : nullptr,
+             .checkNotBefore = chain.checkNotBefore};
+    if (!epoch->isFormer) keeping_.erase(epoch->row.id);
     if (chain.head) chain.head->start();
     if (epoch->serves() && member_.share.number == 0) member_.start(member_.noteServing(epoch));
     if (epoch->isFormer || (epoch->serves() && epoch->row.allServe()))
-      member_.start(cleanUp(epoch, epoch->isFormer));
+      member_.start(cleanUp(epoch));
   }
 }
 
@@ -42,6 +44,7 @@ void Replicas::tick() {
   refresh();
   for (const auto& [id, chain] : chains_)
     if (chain.head) chain.head->tick();
+  if (!isChecking_ && member_.lease.holds()) member_.start(checkChains());
 }
 
 Replicas::Chain Replicas::find(ChainId chain) {
@@ -204,13 +207,20 @@ Task<Result<Replicas::CloneProgress>> Replicas::clone(ChainRef ref, ObjectId sou
 Task<PeerReply> Replicas::serve(PeerRequest request) {
   if (!member_.lease.holds()) co_return PeerReply{.error = EAGAIN};
   const ChainEpochPtr epoch = find(request.chain).epoch;
-  if (!epoch || epoch->row.epoch < request.epoch) co_return PeerReply{.error = EAGAIN};
-  if (epoch->row.epoch != request.epoch || epoch->row.verifier != request.verifier ||
-      epoch->ended || epoch->position + request.hops >= epoch->path.size())
-    co_return PeerReply{.error = ESTALE};
+  if (!epoch) co_return PeerReply{.error = EAGAIN};
   // The sender may have an older list of this server's ports.
   const bool misdirected = request.op != PeerOp::kList &&
                            workerOf(request.object, member_.share.count) != member_.share.number;
+  // In any epoch: the sender verifies the block.
+  if (request.op == PeerOp::kFetch && (request.flags & kPeerOfFormer) != 0 && epoch->isFormer &&
+      epoch->row.verifier == request.verifier) {
+    if (misdirected) co_return PeerReply{.error = EAGAIN};
+    co_return co_await member_.fetchAsFormer(request);
+  }
+  if (epoch->row.epoch < request.epoch) co_return PeerReply{.error = EAGAIN};
+  if (epoch->row.epoch != request.epoch || epoch->row.verifier != request.verifier ||
+      epoch->ended || epoch->position + request.hops >= epoch->path.size())
+    co_return PeerReply{.error = ESTALE};
   if (misdirected || !epoch->isQuiet()) co_return PeerReply{.error = EAGAIN};
   if (request.op == PeerOp::kWrite &&
       !verifyPieces(request.offsetBytes, request.data, request.words.data())) {
@@ -246,68 +256,6 @@ Task<Result<Head::Comparison>> Replicas::compare(ChainId chain, ObjectId object)
   const auto head = findHead(chain);
   if (!head) co_return head.error();
   co_return co_await (*head)->compare(object);
-}
-
-// ---- what is no longer needed ----
-
-// When all members serve, nothing is owed. A former member deletes its replicas too.
-Task<> Replicas::cleanUp(ChainEpochPtr epoch, bool isFormer) {
-  for (Backoff backoff(member_.reactor); !epoch->isQuiet() && !epoch->ended;)
-    co_await backoff.wait();
-  while (!epoch->ended && !co_await eraseCursors(*epoch))
-    co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
-  for (const Mark mark : {Mark::kOwed, Mark::kServed, Mark::kOpen, Mark::kObject}) {
-    for (std::optional<ObjectId> after = ObjectId{}; after && !epoch->ended;)
-      if (!co_await erasePage(*epoch, mark, after))
-        co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
-    if (!isFormer) break;
-  }
-}
-
-// A cursor must not outlive the owed marks or the replicas that it relies on.
-Task<Status> Replicas::eraseCursors(ChainEpoch& epoch) {
-  const LocalChange running(epoch);
-  if (epoch.ended) co_return Errno(ESTALE);
-  co_return co_await member_.marks.eraseCursors(epoch.row.id);
-}
-
-// A corrupt mark of a former chain can name the replica of another chain.
-Result<bool> Replicas::isInUse(const ObjectId& object) {
-  for (const auto& epoch : member_.board.epochs()) {
-    if (epoch->isFormer) continue;
-    if (auto has = member_.marks.has(Mark::kObject, epoch->row.id, object); !has || *has)
-      return has;
-  }
-  return false;
-}
-
-Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after) {
-  const LocalChange running(epoch);
-  const auto page =
-      member_.marks.list(mark, epoch.row.id, after.value_or(ObjectId{}), member_.share);
-  if (!page) co_return page.error();
-  Status status = Done{};
-  if (mark == Mark::kObject) {
-    Permits parallel(member_.reactor, kDestroyingMax);
-    for (const auto& object : page->objects) {
-      if (epoch.ended) break;
-      const auto isUsed = isInUse(object);
-      if (!isUsed) status = isUsed.error();
-      if (!isUsed || *isUsed) continue;
-      co_await parallel.acquire();
-      spawn(destroyReplica(object, status, parallel));
-    }
-    for (uint32_t i = 0; i < kDestroyingMax; ++i) co_await parallel.acquire();
-  }
-  if (epoch.ended) co_return Errno(ESTALE);
-  if (status) status = co_await member_.marks.erase(mark, epoch.row.id, page->objects);
-  if (status) after = page->last;
-  co_return status;
-}
-
-Task<> Replicas::destroyReplica(ObjectId object, Status& status, Permits& parallel) {
-  if (auto destroyed = co_await member_.store.destroy(object); !destroyed) status = destroyed;
-  parallel.release();
 }
 
 }  // namespace trainfs::oss

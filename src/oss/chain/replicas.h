@@ -90,6 +90,8 @@ class Replicas {
 
   // The chain that the object belongs to on this OST, if any.
   std::optional<ChainId> chainOf(const ObjectId& object);
+  // Whether this OST only keeps the replica as a former member.
+  bool isLeftOver(const ObjectId& object);
   // See Member::repair(). ESTALE also if this OST does not serve the chain.
   Task<Result<uint64_t>> repair(ChainId chain, ObjectId object, FileRange range);
   // See Head::compare(). ESTALE if this OST is not the head.
@@ -99,6 +101,8 @@ class Replicas {
   struct Chain {
     ChainEpochPtr epoch;
     std::shared_ptr<Head> head;  // null unless this OST is the head
+    uint32_t checksBegun = 0;    // ChainEpoch::checksWanted, when the last check began
+    std::chrono::steady_clock::time_point checkNotBefore;
   };
 
   Chain find(ChainId chain);
@@ -113,15 +117,27 @@ class Replicas {
   template <typename Read>
   std::invoke_result_t<Read> readAtHead(ChainId chain, ObjectId object, BlockRange blocks,
                                         FileRange range, Read read);
-  Task<> cleanUp(ChainEpochPtr epoch, bool isFormer);
+
+  // -- replicas_upkeep.cc --
+  Task<> cleanUp(ChainEpochPtr epoch);
   Task<Status> eraseCursors(ChainEpoch& epoch);
-  Result<bool> isInUse(const ObjectId& object);
+  Task<> eraseMarks(ChainEpoch& epoch, Mark mark);
   Task<Status> erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after);
+  Task<Result<ChainMarks::Page>> listDamaged(ChainEpoch& epoch, ObjectId after);
+  Task<Status> deleteReplicas(ChainEpoch& epoch);
+  Result<bool> isInUse(const ObjectId& object);
+  Task<Status> destroyReplicas(ChainEpoch& epoch, std::vector<ObjectId> objects);
   Task<> destroyReplica(ObjectId object, Status& status, Permits& parallel);
+  Task<> checkChains();
+  Task<bool> checkDamaged(ChainEpoch& epoch);
+  Task<bool> repairWhole(ChainEpoch& epoch, ObjectId object);
 
   Member member_;
-  uint64_t version_ = 0;  // of the board
-  std::map<ChainId, Chain> chains_;
+  uint64_t version_ = 0;             // of the board
+  std::map<ChainId, Chain> chains_;  // no entry is ever erased
+  // The former chains of which this OST still has replicas. True: it has warned of damage.
+  std::map<ChainId, bool> keeping_;
+  bool isChecking_ = false;
 };
 
 }  // namespace trainfs::oss

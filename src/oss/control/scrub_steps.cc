@@ -103,7 +103,8 @@ ChainEpochPtr chainEpochOf(const Ost& ost, ChainId chain) {
 Task<ScrubStep> scrubPiece(DataWorker& worker, uint32_t ost, ObjectId object, uint64_t block,
                            std::shared_ptr<ScrubBuffer> buffer) {
   ScrubStep step;
-  step.absent = block == 0 && fragmentOf(object) && !worker.groups(ost).groupOfSealed(object);
+  step.absent = block == 0 && (fragmentOf(object) ? !worker.groups(ost).groupOfSealed(object)
+                                                  : worker.replicas(ost).isLeftOver(object));
   if (step.absent) co_return step;
   ScrubRepair repair{worker, ost, object, buffer->bytes, step};
   const auto found = co_await worker.store(ost).checksums(object, {block, block});

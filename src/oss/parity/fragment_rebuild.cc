@@ -56,7 +56,7 @@ Task<Result<bool>> FragmentRepair::replace() {
     status = co_await writeSegment(segmentOf(sources_.shape(), first));
   if (status) status = mayContinue();
   if (!status) co_return status.error();
-  status = co_await member_.setDamaged(group_, fragment_, lostBlocks_ > 0);
+  status = co_await member_.marks.setDamaged(group_, fragment_, lostBlocks_ > 0);
   if (status) status = co_await member_.seal(group_, fragment_);
   if (!status) co_return localFailure(status.error());
   if (lostBlocks_ > 0) member_.board.noteCorrupt(fragment_);

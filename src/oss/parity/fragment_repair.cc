@@ -81,7 +81,7 @@ Result<bool> FragmentRepair::outcome() const {
 Task<Result<bool>> FragmentRepair::conclude(bool hasCheckedAll) {
   const bool isDamaged = isIncomplete_ || lostBlocks_ > 0;
   if (isDamaged || hasCheckedAll) {
-    const Status marked = co_await member_.setDamaged(group_, fragment_, isDamaged);
+    const Status marked = co_await member_.marks.setDamaged(group_, fragment_, isDamaged);
     if (!marked) co_return localFailure(marked.error());
   }
   co_return outcome();

@@ -15,9 +15,6 @@ namespace {
 
 constexpr uint32_t kWindowsInFlightMax = 6, kWindowReadsMax = 8;
 constexpr unsigned kZerosMaskShift = 32;
-// A member may get a new row later than this one.
-constexpr std::chrono::milliseconds kRetryRefusalFor{3000}, kRetryConnectionFor{200};
-constexpr std::chrono::seconds kSilentFor{3}, kSilentAfterTimeoutFor{20};
 
 // Only EIO says something about the fragment.
 PeerReply failedReply(Errno error) {
@@ -57,7 +54,10 @@ GroupMember::GroupMember(MemberContext context)
     : MemberContext(std::move(context)),
       marks(reactor, index),
       windows(reactor, kWindowsInFlightMax),
-      reading_(reactor, kWindowReadsMax) {}
+      reading_(reactor, kWindowReadsMax),
+      queries_(reactor, board, links, [this](const ChainEpoch& epoch, const PeerRequest& request) {
+        return answer(epoch, request);
+      }) {}
 
 GroupMember::Pin::Pin(GroupMember& member, ObjectId fragment)
     : member_(member), entry_(member.gates_.try_emplace(fragment, member.reactor).first) {
@@ -81,15 +81,6 @@ Task<Status> GroupMember::seal(ChainId group, ObjectId fragment) {
 
 Task<Status> GroupMember::unsealForRepair(ChainId group, ObjectId fragment) {
   return marks.change(group, fragment, {Mark::kObject, Mark::kOpen, Mark::kOwed}, {Mark::kSealed});
-}
-
-Task<Status> GroupMember::setDamaged(ChainId group, ObjectId fragment, bool isDamaged) {
-  const auto has = marks.has(Mark::kDamaged, group, fragment);
-  if (has && *has == isDamaged) co_return Done{};
-  std::vector<Mark> added, erased;
-  (isDamaged ? added : erased).push_back(Mark::kDamaged);
-  auto marking = marks.change(group, fragment, std::move(added), std::move(erased));
-  co_return co_await marking;
 }
 
 // The marks go last, so that a former member finds the fragment again after a crash.
@@ -225,50 +216,6 @@ Task<PeerReply> GroupMember::answer(const ChainEpoch& epoch, const PeerRequest& 
 }
 
 // ---- other members ----
-
-Task<PeerReply> GroupMember::ask(ChainEpoch& epoch, Call call) {
-  using Clock = std::chrono::steady_clock;
-  PeerRequest& request = call.request;
-  request.ost = call.ost;
-  request.chain = epoch.row.id;
-  request.epoch = epoch.row.epoch;
-  request.verifier = epoch.row.verifier;
-  if (epoch.getsChanges() && call.ost == epoch.path[epoch.position])
-    co_return co_await answer(epoch, request);
-  if (const auto silent = silentUntil_.find(call.ost); silent != silentUntil_.end()) {
-    if (Clock::now() < silent->second) co_return PeerReply{.error = EHOSTUNREACH};
-    silentUntil_.erase(silent);
-  }
-  for (Backoff backoff(reactor);;) {
-    PeerReply reply{.error = EHOSTUNREACH};
-    const auto address = board.addressOf(call.ost);
-    if (address && !address->ports.empty())
-      reply = co_await links.call(*address, request, epoch.ended);
-    if (epoch.ended) co_return PeerReply{.error = ESTALE};
-    const int error = reply.error;
-    if (error == 0 || error == EIO || error == ESTALE) co_return reply;
-    if (error == ETIMEDOUT ||
-        backoff.waited() >= (error == EAGAIN ? kRetryRefusalFor : kRetryConnectionFor)) {
-      silentUntil_[call.ost] =
-          Clock::now() + (error == ETIMEDOUT ? kSilentAfterTimeoutFor : kSilentFor);
-      co_return reply;
-    }
-    co_await backoff.wait();
-  }
-}
-
-Task<> GroupMember::askInto(ChainEpoch& epoch, Call call, PeerReply& reply, Permits& finished) {
-  reply = co_await ask(epoch, call);
-  finished.release();
-}
-
-Task<std::vector<PeerReply>> GroupMember::askAll(ChainEpoch& epoch, std::vector<Call> calls) {
-  std::vector<PeerReply> replies(calls.size());
-  Permits finished(reactor, 0);
-  for (size_t i = 0; i < calls.size(); ++i) spawn(askInto(epoch, calls[i], replies[i], finished));
-  for (size_t i = 0; i < calls.size(); ++i) co_await finished.acquire();
-  co_return replies;
-}
 
 // The union of the members' pages, as far as all of them reach.
 Task<GroupMember::Listing> GroupMember::listOthers(ChainEpoch& epoch, ObjectId after) {

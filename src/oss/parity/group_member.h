@@ -3,7 +3,6 @@
 // docs/design/parity.md#members.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -15,6 +14,7 @@
 #include "oss/chain/marks.h"
 #include "oss/chain/member.h"
 #include "oss/chain/peer_message.h"
+#include "oss/chain/peer_queries.h"
 #include "oss/store/range_lock.h"
 
 namespace trainfs::oss {
@@ -90,8 +90,6 @@ class GroupMember : public MemberContext {
   // The caller of these two holds the lock alone. Both are durable.
   Task<Status> seal(ChainId group, ObjectId fragment);
   Task<Status> unsealForRepair(ChainId group, ObjectId fragment);
-  // Sets or erases Mark::kDamaged, likewise.
-  Task<Status> setDamaged(ChainId group, ObjectId fragment, bool isDamaged);
   // Ends any repair first. Without a group, the fragment has no marks.
   Task<Status> destroy(std::optional<ChainId> group, ObjectId fragment);
   // As for kFetchFragment, but also of an unsealed fragment.
@@ -101,12 +99,10 @@ class GroupMember : public MemberContext {
 
   // ---- other members ----
 
-  struct Call {
-    uint32_t ost = 0;
-    PeerRequest request;
-  };
-  // In parallel, and with a few retries. An error other than EIO means that the member is silent.
-  Task<std::vector<PeerReply>> askAll(ChainEpoch& epoch, std::vector<Call> calls);
+  using Call = PeerQueries::Call;
+  Task<std::vector<PeerReply>> askAll(ChainEpoch& epoch, std::vector<Call> calls) {
+    return queries_.askAll(epoch, std::move(calls));
+  }
 
   struct Listing {
     ChainMarks::Page page;    // of whole objects of this worker
@@ -119,8 +115,6 @@ class GroupMember : public MemberContext {
   Permits windows;  // each stands for the buffers of one window of all fragments
 
  private:
-  Task<PeerReply> ask(ChainEpoch& epoch, Call call);
-  Task<> askInto(ChainEpoch& epoch, Call call, PeerReply& reply, Permits& finished);
   Task<bool> appendBlocks(ObjectId fragment, BlockRange blocks, uint64_t sizeBytes,
                           PeerReply& reply);
   Task<PeerReply> checksums(const PeerRequest& request);
@@ -128,8 +122,7 @@ class GroupMember : public MemberContext {
 
   std::map<ObjectId, Gate> gates_;
   Permits reading_;
-  // By OST. Without this, each object would wait for the same timeout.
-  std::map<uint32_t, std::chrono::steady_clock::time_point> silentUntil_;
+  PeerQueries queries_;
 };
 
 }  // namespace trainfs::oss

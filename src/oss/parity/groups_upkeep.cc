@@ -16,7 +16,7 @@ namespace {
 // Damage beyond these limits waits for the next read, or for the scrubber.
 constexpr size_t kWantedRepairsMax = 1024, kWantedWindowsMax = 64;
 constexpr uint32_t kRepairingMax = 2, kRebuildingFragmentsMax = 16, kRemovingFragmentsMax = 16;
-constexpr std::chrono::seconds kFragmentRetryPauseMax{120}, kRemovalRetryPauseMax{1800};
+constexpr std::chrono::seconds kFragmentRetryPauseMax{120};
 constexpr std::chrono::milliseconds kRebuildYieldFor{100};
 
 }  // namespace
@@ -212,7 +212,7 @@ Task<> Groups::rebuildOne(ChainEpoch& epoch, ObjectId fragment, Pass& pass, Perm
 Task<> Groups::leave(ChainEpochPtr epoch) {
   co_await awaitQuiet(*epoch);
   for (std::chrono::seconds pause{1}; !epoch->ended;
-       pause = std::min(2 * pause, kRemovalRetryPauseMax)) {
+       pause = std::min(2 * pause, kReleaseRetryPauseMax)) {
     const Status removed = co_await removeUnneeded(*epoch);
     if (removed && !epoch->ended) keeping_.erase(epoch->row.id);
     if (removed) break;

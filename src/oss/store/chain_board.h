@@ -59,6 +59,8 @@ struct ChainEpoch {
   const std::vector<Count> earlier;  // of the earlier epochs that had some running
 
   std::atomic<bool> isServingNoted{false};  // ChainMarks::noteServed() has succeeded
+  // Grows whenever each worker should check its damaged replicas. A member may have returned.
+  std::atomic<uint32_t> checksWanted{row.allServe() ? 1U : 0U};
 
   // This OST's resync, summed over the workers.
   const Instant begun = std::chrono::steady_clock::now();

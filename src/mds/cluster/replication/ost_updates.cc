@@ -13,8 +13,7 @@ void OstUpdates::touch(uint32_t ost) {
   watch.changed.notify();
 }
 
-// A former member of a chain needs to see the row once without itself. One of a parity group
-// follows the row, because it may keep fragments until the members confirm theirs.
+// A former member follows the row too, because it keeps its data until the members confirm theirs.
 void OstUpdates::setRows(std::span<const ChainRow> rows) {
   for (const auto& row : rows) {
     ChainRow& known = rows_[row.id.value];
@@ -24,8 +23,10 @@ void OstUpdates::setRows(std::span<const ChainRow> rows) {
       watches_[member.ost].chains.insert(row.id.value);
       touch(member.ost);
     }
-    for (const uint32_t ost : row.former)
-      if (watches_[ost].chains.insert(row.id.value).second || row.isGroup()) touch(ost);
+    for (const uint32_t ost : row.former) {
+      watches_[ost].chains.insert(row.id.value);
+      touch(ost);
+    }
   }
 }
 
@@ -52,8 +53,7 @@ void OstUpdates::registered(uint32_t ost, capnp::List<uint32_t>::Reader listed) 
     for (const uint32_t id : watch.chains) {
       const ChainRow& row = rows_.at(id);
       for (const auto& member : row.members) touch(member.ost);
-      if (row.isGroup())
-        for (const uint32_t former : row.former) touch(former);
+      for (const uint32_t former : row.former) touch(former);
     }
   }
   for (const uint32_t id : listed)
@@ -76,7 +76,6 @@ void OstUpdates::encode(uint32_t ost, rpc::ChainUpdate::Builder out) {
     rows.set(next++, bytes(encodeChainRow(row)));
     for (const auto& member : row.members)
       if (const Ost* known = osts_.find(member.ost)) members[member.ost] = &known->record;
-    if (!row.isGroup()) continue;
     for (const uint32_t former : row.former)
       if (const Ost* known = osts_.find(former)) members[former] = &known->record;
   }

@@ -1,0 +1,265 @@
+// What an OST does with its replicas without a request: it erases the marks that are no longer
+// needed, checks damaged replicas, and deletes those of the chains that it has left.
+// docs/design/replication.md#former-members.
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/task.h"
+#include "oss/chain/marks.h"
+#include "oss/chain/member.h"
+#include "oss/chain/peer_message.h"
+#include "oss/chain/peer_queries.h"
+#include "oss/chain/replicas.h"
+#include "oss/store/chain_board.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/chain.h"
+#include "trainfs/protocol/object_id.h"
+#include "trainfs/result.h"
+#include "trainfs/types.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+constexpr uint32_t kDestroyingMax = 16;
+// Of one check of a replica. Its further blocks wait for a read, or for the scrubber.
+constexpr uint32_t kUnrepairedBlocksMax = 64;
+// After a check that leaves damage, the next one waits this many times as long as it took.
+constexpr int kCheckPauseFactor = 4;
+
+}  // namespace
+
+// ---- marks ----
+
+// When all members serve, nothing is owed. A former member deletes its replicas too.
+Task<> Replicas::cleanUp(ChainEpochPtr epoch) {
+  for (Backoff backoff(member_.reactor); !epoch->isQuiet() && !epoch->ended;)
+    co_await backoff.wait();
+  while (!epoch->ended && !co_await eraseCursors(*epoch))
+    co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
+  co_await eraseMarks(*epoch, Mark::kOwed);
+  if (!epoch->isFormer) co_return;
+  co_await eraseMarks(*epoch, Mark::kServed);
+  for (std::chrono::seconds pause{1}; !epoch->ended;
+       pause = std::min(2 * pause, kReleaseRetryPauseMax)) {
+    const Status deleted = co_await deleteReplicas(*epoch);
+    co_await eraseMarks(*epoch, Mark::kOpen);
+    co_await eraseMarks(*epoch, Mark::kDamaged);
+    if (epoch->ended) break;
+    if (deleted) {
+      keeping_.erase(epoch->row.id);
+      break;
+    }
+    if (keeping_.try_emplace(epoch->row.id, false).second)
+      spdlog::info("{}: chain {}: keeping replicas until the members confirm their copies",
+                   member_.name, chainName(epoch->row.id));
+    if (!epoch->row.isRedundant()) break;  // only a later epoch changes that
+    co_await sleepIn(member_.reactor, *epoch, pause);
+  }
+}
+
+// A cursor must not outlive the owed marks or the replicas that it relies on.
+Task<Status> Replicas::eraseCursors(ChainEpoch& epoch) {
+  const LocalChange running(epoch);
+  if (epoch.ended) co_return Errno(ESTALE);
+  co_return co_await member_.marks.eraseCursors(epoch.row.id);
+}
+
+Task<> Replicas::eraseMarks(ChainEpoch& epoch, Mark mark) {
+  for (std::optional<ObjectId> after = ObjectId{}; after && !epoch.ended;)
+    if (!co_await erasePage(epoch, mark, after))
+      co_await sleepIn(member_.reactor, epoch, std::chrono::seconds(10));
+}
+
+Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after) {
+  const LocalChange running(epoch);
+  auto page = member_.marks.list(mark, epoch.row.id, after.value_or(ObjectId{}), member_.share);
+  if (!page) co_return page.error();
+  // These describe the replica, so they stay as long as it does.
+  if (mark == Mark::kOpen || mark == Mark::kDamaged)
+    std::erase_if(page->objects, [&](const ObjectId& object) {
+      const auto stays = member_.marks.has(Mark::kObject, epoch.row.id, object);
+      return !stays || *stays;
+    });
+  if (epoch.ended) co_return Errno(ESTALE);
+  const Status status = co_await member_.marks.erase(mark, epoch.row.id, page->objects);
+  if (status) after = page->last;
+  co_return status;
+}
+
+// ---- a former member ----
+
+// The next objects that are damaged on some member. In a chain that lacks copies, the only member
+// that knows of the damage may be absent.
+Task<Result<ChainMarks::Page>> Replicas::listDamaged(ChainEpoch& epoch, ObjectId after) {
+  if (!epoch.row.isRedundant()) co_return Errno(EAGAIN);
+  const std::array<uint64_t, 3> words{static_cast<uint64_t>(Mark::kOwed), member_.share.number,
+                                      member_.share.count};
+  std::vector<PeerQueries::Call> calls;
+  calls.reserve(epoch.serving);
+  for (size_t position = 0; position < epoch.serving; ++position)
+    calls.push_back(
+        {.ost = epoch.path[position],
+         .request = {
+             .op = PeerOp::kList, .flags = kPeerReleases, .object = after, .words = words}});
+  const auto replies = co_await member_.queries.askAll(epoch, std::move(calls));
+  std::set<ObjectId> objects;
+  std::optional<ObjectId> last;
+  for (const PeerReply& reply : replies) {
+    if (reply.error != 0) co_return Errno(EAGAIN);
+    if (!reply.isDamaged()) continue;  // an older OSS, which records no damage
+    const ChainMarks::Page page = pageOfReply(reply);
+    if (page.last && *page.last <= after) co_return Errno(EAGAIN);
+    objects.insert(page.objects.begin(), page.objects.end());
+    if (page.last) last = std::min(*page.last, last.value_or(*page.last));
+  }
+  co_return ChainMarks::Page{
+      .objects = {objects.begin(), last ? objects.upper_bound(*last) : objects.end()},
+      .last = last};
+}
+
+// EAGAIN: some replicas must stay for now.
+Task<Status> Replicas::deleteReplicas(ChainEpoch& epoch) {
+  const ChainId chain = epoch.row.id;
+  Status status = Done{};
+  for (std::optional<ObjectId> after = ObjectId{}; after;) {
+    auto own = member_.marks.list(Mark::kObject, chain, *after, member_.share);
+    if (!own) co_return own.error();
+    const ObjectId from = std::exchange(after, own->last).value_or(ObjectId{});
+    if (own->objects.empty()) continue;
+    const auto damaged = co_await listDamaged(epoch, from);
+    if (!damaged) co_return damaged.error();
+    if (damaged->last) after = std::min(*damaged->last, after.value_or(*damaged->last));
+    std::vector<ObjectId> released;
+    for (const ObjectId& object : own->objects) {
+      if (after && object > *after) break;
+      if (!std::ranges::binary_search(damaged->objects, object)) {
+        released.push_back(object);
+        continue;
+      }
+      status = Errno(EAGAIN);
+      if (!std::exchange(keeping_[chain], true))
+        spdlog::warn(
+            "{}: chain {}: keeping object {}, and perhaps others, because the members cannot read "
+            "all of it; do not erase this OST until `tfs scrub start --wait` and `tfs fsck` "
+            "succeed",
+            member_.name, chainName(chain), objectIdHex(object));
+    }
+    if (auto destroyed = co_await destroyReplicas(epoch, std::move(released)); !destroyed)
+      co_return destroyed;
+  }
+  co_return status;
+}
+
+// A corrupt mark of a former chain can name the replica of another chain.
+Result<bool> Replicas::isInUse(const ObjectId& object) {
+  for (const auto& epoch : member_.board.epochs()) {
+    if (epoch->isFormer) continue;
+    if (auto has = member_.marks.has(Mark::kObject, epoch->row.id, object); !has || *has)
+      return has;
+  }
+  return false;
+}
+
+bool Replicas::isLeftOver(const ObjectId& object) {
+  refresh();
+  const bool isKept = std::ranges::any_of(keeping_, [&](const auto& chain) {
+    const auto has = member_.marks.has(Mark::kObject, chain.first, object);
+    return has && *has;
+  });
+  if (!isKept) return false;
+  const auto isUsed = isInUse(object);
+  return isUsed && !*isUsed;
+}
+
+Task<Status> Replicas::destroyReplicas(ChainEpoch& epoch, std::vector<ObjectId> objects) {
+  const LocalChange running(epoch);
+  Status status = Done{};
+  Permits parallel(member_.reactor, kDestroyingMax);
+  for (const auto& object : objects) {
+    if (epoch.ended) break;
+    const auto isUsed = isInUse(object);
+    if (!isUsed) status = isUsed.error();
+    if (!isUsed || *isUsed) continue;
+    co_await parallel.acquire();
+    spawn(destroyReplica(object, status, parallel));
+  }
+  for (uint32_t i = 0; i < kDestroyingMax; ++i) co_await parallel.acquire();
+  if (epoch.ended) co_return Errno(ESTALE);
+  if (!status) co_return status;
+  co_return co_await member_.marks.erase(Mark::kObject, epoch.row.id, objects);
+}
+
+Task<> Replicas::destroyReplica(ObjectId object, Status& status, Permits& parallel) {
+  if (auto destroyed = co_await member_.store.destroy(object); !destroyed) status = destroyed;
+  parallel.release();
+}
+
+// ---- damaged replicas ----
+
+// One chain after the other, of those for which a check is wanted.
+Task<> Replicas::checkChains() {
+  using Clock = std::chrono::steady_clock;
+  isChecking_ = true;
+  for (auto& [id, chain] : chains_) {
+    const ChainEpochPtr epoch = chain.epoch;
+    if (!epoch->serves() || epoch->ended || chain.checksBegun == epoch->checksWanted) continue;
+    const Clock::time_point begun = Clock::now();
+    if (begun < chain.checkNotBefore || !epoch->isQuiet()) continue;
+    chain.checksBegun = epoch->checksWanted;
+    if (co_await checkDamaged(*epoch)) continue;
+    const Clock::time_point now = Clock::now();
+    chain.checkNotBefore = now + (kCheckPauseFactor * (now - begun));
+  }
+  isChecking_ = false;
+}
+
+// True: no replica of this worker is damaged any more.
+Task<bool> Replicas::checkDamaged(ChainEpoch& epoch) {
+  bool areWhole = true;
+  for (std::optional<ObjectId> after = ObjectId{}; after;) {
+    const auto page = member_.marks.list(Mark::kDamaged, epoch.row.id, *after, member_.share);
+    if (!page) co_return false;
+    after = page->last;
+    for (const ObjectId& object : page->objects) {
+      const bool isWhole = co_await repairWhole(epoch, object);
+      const LocalChange running(epoch);
+      if (epoch.ended) co_return false;
+      Status erased = Errno(EIO);
+      if (isWhole) erased = co_await member_.marks.setDamaged(epoch.row.id, object, false);
+      areWhole = areWhole && erased.ok();
+    }
+  }
+  co_return areWhole;
+}
+
+// True also if the object is gone. A replica that cannot be loaded is left to the scrubber.
+Task<bool> Replicas::repairWhole(ChainEpoch& epoch, ObjectId object) {
+  uint32_t unrepaired = 0;
+  for (uint64_t first = 0; first != ObjectStore::kNoBlock;) {
+    const BlockRange window{.first = first, .end = first + kWindowBlocks};
+    const auto found = co_await member_.store.checksums(object, window);
+    const uint64_t blocks = found ? found->sums.size() : 0;
+    co_await sleepIn(member_.reactor, epoch, member_.board.pace(blocks * kBlockBytes));
+    // Nothing above may have waited, and other requests need the thread.
+    co_await member_.reactor.operate(io_uring_prep_nop);
+    if (!found || found->lost) co_return false;
+    for (uint64_t block = first; block < first + blocks; ++block) {
+      const FileRange range{block * kBlockBytes, kBlockBytes};
+      const int error = (co_await member_.repair(epoch, object, range)).errnoOrZero();
+      if (error != 0 && (error != EIO || ++unrepaired == kUnrepairedBlocksMax)) co_return false;
+    }
+    first = found->nextBlock;
+  }
+  co_return unrepaired == 0;
+}
+
+}  // namespace trainfs::oss
