@@ -6,12 +6,11 @@ short_form_without mds-replicas manager # More servers would slow the short form
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 start_racks 5
-for name in corrupt removed rewritten intact; do
-  "$tfs" setstripe -i 2 "$mnt/$name"
-  put_at 0 300K $name
-done
-restart ost2 # The objects are clean afterwards.
-await_healthy
+put_beside_corrupt() { # NAME: fails if the file gets other OSTs.
+  rm -f "$mnt/$1" && "$tfs" setstripe -i 2 "$mnt/$1" && put_at 0 300K "$1" &&
+    [ "$(osts_of "$mnt/$1")" = "$(osts_of "$mnt/corrupt")" ]
+}
+for name in corrupt removed rewritten intact; do until_true 60 put_beside_corrupt $name; done
 await_settled
 mapfile -t lost < <(osts_of "$mnt/corrupt" | grep -vx 2)
 [ ${#lost[@]} = 2 ] || fail "the other copies are on: ${lost[*]}"
