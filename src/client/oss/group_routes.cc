@@ -122,9 +122,11 @@ ReplicaTable::Alternative ReplicaTable::otherFragments(const Request& request, c
   return areEnoughFor(request.chain, fast) ? Alternative::kHealthy : Alternative::kDoubtful;
 }
 
+// Decoding costs K times as much as another replica, so a short stall must not cause a second of
+// it.
 void ReplicaTable::failFragment(Request& request, ReadMove reason, TimePoint now) {
   request.replica.failure = EHOSTDOWN;
-  if (!request.replica.health->failed(request.replica.routedAt, now)) return;
+  if (!request.replica.health->failedWithEarlyProbe(request.replica.routedAt, now)) return;
   spdlog::info("OST{:04x}: a request failed or was slow ({}); reading other fragments for now",
                request.ost, kReadMoveNames.at(static_cast<size_t>(reason)));
 }

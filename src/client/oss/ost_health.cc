@@ -13,6 +13,7 @@ constexpr uint32_t kLatencySamplesLeast = 8;
 // The time between probes doubles with each failure, up to 8 s.
 constexpr std::chrono::seconds kProbeIntervalLeast{1};
 constexpr uint32_t kOstFailuresMax = 4;
+constexpr std::chrono::seconds kEarlyProbeIntervalLeast{5};
 
 }  // namespace
 
@@ -44,6 +45,14 @@ bool OstHealth::failed(TimePoint routedAt, TimePoint now) {
   failures_.store(std::min(before + 1, kOstFailuresMax), kRelaxed);
   postponeProbe(now);
   return before == 0;
+}
+
+// A probe may succeed from the page cache of a hung disk, so it must not come early each time.
+bool OstHealth::failedWithEarlyProbe(TimePoint routedAt, TimePoint now) {
+  const bool isRare = now - failedAt_.load(kRelaxed) >= kEarlyProbeIntervalLeast;
+  const bool wasHealthy = failed(routedAt, now);
+  if (wasHealthy && isRare) probeAt_.store(now, kRelaxed);
+  return wasHealthy;
 }
 
 void OstHealth::noteLatency(Duration latency) {

@@ -22,6 +22,9 @@ class OstHealth {
   void succeeded(TimePoint routedAt, TimePoint now, Duration latency, Duration disk);
   // Returns true if the OST was considered healthy until now.
   bool failed(TimePoint routedAt, TimePoint now);
+  // The same for a caller that probes in the background. Unless the OST has failed recently, the
+  // first probe is due at once.
+  bool failedWithEarlyProbe(TimePoint routedAt, TimePoint now);
   void noteLatency(Duration latency);
 
   // Consecutive failures. Reads avoid the OST unless this is 0.

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "client/oss/ost_health.h"
 #include "client/oss/replica_table.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_map.h"
@@ -66,6 +67,23 @@ TEST_CASE("a request for a fragment goes to its serving member, or fails", "[par
     if (member.fragment == 4) CHECK(table.groupState(0, group, probes)[3] == FragmentState::kLost);
   }
   CHECK(table.groupState(0, group, probes)[3] == FragmentState::kDown);
+}
+
+TEST_CASE("only a rare failure is probed at once", "[parity]") {
+  using std::chrono::seconds;
+  OstHealth health;
+  auto now = OstHealth::TimePoint(std::chrono::hours(1));
+  const auto failsAndRecovers = [&](seconds later) {
+    now += later;
+    REQUIRE(health.failedWithEarlyProbe(now, now));
+    const bool isEarly = health.isProbeDue(now);
+    CHECK(health.isProbeDue(now + seconds(1)));
+    health.succeeded(now + seconds(1), now + seconds(1), seconds(0), seconds(0));
+    return isEarly;
+  };
+  CHECK(failsAndRecovers(seconds(0)));
+  CHECK_FALSE(failsAndRecovers(seconds(2)));
+  CHECK(failsAndRecovers(seconds(10)));
 }
 
 }  // namespace trainfs::client
