@@ -11,7 +11,6 @@ put_beside_corrupt() { # NAME: fails if the file gets other OSTs.
     [ "$(osts_of "$mnt/$1")" = "$(osts_of "$mnt/corrupt")" ]
 }
 for name in corrupt removed rewritten intact; do until_true 60 put_beside_corrupt $name; done
-await_settled
 mapfile -t lost < <(osts_of "$mnt/corrupt" | grep -vx 2)
 [ ${#lost[@]} = 2 ] || fail "the other copies are on: ${lost[*]}"
 copies_on_lost() { osts_of "$mnt/$1" | count_lines -x -e "${lost[0]}" -e "${lost[1]}"; }
