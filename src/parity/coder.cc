@@ -104,11 +104,13 @@ void Coder::run(std::span<const std::byte* const> sources, std::span<std::byte* 
   applyTables(tables_, sources, targets, bytes);
 }
 
+std::span<const std::byte> blockOfZeros() {
+  static constexpr std::array<std::byte, kBlockBytes> kZeros{};
+  return kZeros;
+}
+
 uint64_t contentChecksum(const std::byte* block) {
-  static const uint64_t kOfZeros = [] {
-    const std::vector<std::byte> zeros(kBlockBytes);
-    return blockSum(zeros.data(), zeros.size());
-  }();
+  static const uint64_t kOfZeros = blockSum(blockOfZeros().data(), kBlockBytes);
   const uint64_t checksum = blockSum(block, kBlockBytes);
   if (checksum == kOfZeros) return kNoDataChecksum;
   return checksum == kNoDataChecksum ? kOfZeros : checksum;

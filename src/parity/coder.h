@@ -28,6 +28,8 @@ class Coder {
   std::vector<uint8_t> tables_;  // their layout depends on ISA-L's version and on the CPU
 };
 
+std::span<const std::byte> blockOfZeros();  // kBlockBytes
+
 // What BulkOp::kChecksums returns for these kBlockBytes: kNoDataChecksum exactly if all are zero.
 uint64_t contentChecksum(const std::byte* block);
 

@@ -290,8 +290,8 @@ Task<Status> FragmentRepair::repairUnits(uint64_t first, BlockMask wanted) {
     }
     // Zeros need no other fragment, if the block's own checksum confirms them.
     if (table_->isHole(epoch_.fragment, first + i)) {
-      const auto wasZeros =
-          co_await member_.store.scrubber().restoreBlock(fragment_, first + i, blockOfZeros());
+      const auto wasZeros = co_await member_.store.scrubber().restoreBlock(fragment_, first + i,
+                                                                           parity::blockOfZeros());
       if (wasZeros && *wasZeros) {
         isChanged_ = true;
         continue;

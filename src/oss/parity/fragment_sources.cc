@@ -250,7 +250,7 @@ bool FragmentSources::decode(const Fetched& fetched, std::span<const uint64_t> c
     if (i == epoch_.fragment)
       wanted.at(i) = block;
     else if (i < code_.data && checksums[i] == kNoDataChecksum)
-      have.at(i) = blockOfZeros().data();
+      have.at(i) = parity::blockOfZeros().data();
     else
       for (const FetchedBlocks& blocks : fetched.at(i))
         if (have.at(i) == nullptr) have.at(i) = blocks.at(index);

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <set>
 
+#include "parity/coder.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/fragments.h"
 
@@ -22,11 +23,6 @@ PeerReply failedReply(Errno error) {
 }
 
 }  // namespace
-
-std::span<const std::byte> blockOfZeros() {
-  static const std::array<std::byte, kBlockBytes> kZeros{};
-  return kZeros;
-}
 
 BlockMask answeredBlocks(const PeerReply& reply) {
   return static_cast<BlockMask>(reply.value | (reply.value >> kZerosMaskShift));
@@ -45,7 +41,7 @@ std::optional<FetchedBlocks> FetchedBlocks::of(PeerReply reply) {
 }
 
 const std::byte* FetchedBlocks::at(uint64_t index) const {
-  if (hasBlock(zeros_, index)) return blockOfZeros().data();
+  if (hasBlock(zeros_, index)) return parity::blockOfZeros().data();
   if (!hasBlock(sent_, index)) return nullptr;
   return &data_[std::popcount(sent_ & ((1U << index) - 1)) * kBlockBytes];
 }

@@ -29,9 +29,6 @@ constexpr bool hasBlock(BlockMask mask, uint64_t index) {
 // The `value` of a reply without kPeerExists: a client is still writing the fragment.
 inline constexpr uint64_t kFragmentIsBeingEncoded = 1;
 
-// kBlockBytes of them.
-std::span<const std::byte> blockOfZeros();
-
 // The blocks that a reply to kFetchFragment has, or names as zeros.
 BlockMask answeredBlocks(const PeerReply& reply);
 

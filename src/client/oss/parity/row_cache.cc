@@ -1,7 +1,6 @@
 #include "client/oss/parity/row_cache.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -9,17 +8,14 @@
 #include <utility>
 #include <vector>
 
+#include "parity/coder.h"
+
 namespace trainfs::client {
 
 namespace {
 
 constexpr uint64_t kRowOverheadBytes = 8 * kKiB;
 constexpr uint64_t kSpareBufferBytesMax = 32 * kMiB;
-
-const std::byte* blockOfZeros() {
-  static constexpr std::array<std::byte, kBlockBytes> kZeros{};
-  return kZeros.data();
-}
 
 }  // namespace
 
@@ -43,7 +39,7 @@ CachedRow& RowCache::pin(const ObjectExtent& extent, uint64_t row) {
       if (start + (uint64_t{block} * kBlockBytes) < extent.encodedBytes)
         unit.unread |= 1U << block;
       else
-        unit.blocks.at(block) = blockOfZeros();
+        unit.blocks.at(block) = parity::blockOfZeros().data();
     }
   }
   return cached;
