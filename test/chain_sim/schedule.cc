@@ -506,7 +506,30 @@ void Schedule::heal() {
     const auto reason = whyNotWhole();
     if (reason.empty()) return;
     if (world_.now() > end) world_.fail("invariant 5: long after the last fault, " + reason);
+    if (world_.now() < end - (kHealingMax / 2)) continue;
+    for (Object& object : cluster_.objects) {
+      if (object.destroying > 0 || !hasLostEnd(object)) continue;
+      world_.trace("the operator removes object %u, whose end no member can read", object.number);
+      clients_.startChange(object, oss::PeerOp::kDestroy);
+    }
   }
+}
+
+// The head of two copies has crashed with a shorter file, and the other cannot read all the blocks
+// that it lacks. The head cannot tell a truncation from a fault of its disk, so both copies stay.
+bool Schedule::hasLostEnd(const Object& object) const {
+  const ChainRow& row = mdt_.row(object.chain);
+  if (row.copies() != 2 || row.serving() != 1) return false;
+  const auto own = cluster_.nodes[row.head()->ost].disk.find(object.id);
+  return own && std::ranges::any_of(row.members, [&](const ChainMember& member) {
+           const auto other = cluster_.nodes[member.ost].disk.find(object.id);
+           if (!member.complete || !other || other->cells <= own->cells) return false;
+           for (uint32_t cell = 0; cell < other->cells; ++cell)
+             if (other->isCorrupt(cell) &&
+                 kBorders[cell] / kBlockBytes >= kBorders[own->cells] / kBlockBytes)
+               return true;
+           return false;
+         });
 }
 
 std::string Schedule::whyNotWhole() const {

@@ -45,6 +45,7 @@ class Schedule {
   void loseByMistake();
   void healAndVerify(Object& object);
   void heal();
+  bool hasLostEnd(const Object& object) const;
   void checkReplicas();
   void checkEqual();
   std::string whyNotWhole() const;
