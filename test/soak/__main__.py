@@ -36,6 +36,7 @@ EXAMPLES = """examples:
   tools/soak --seed 17 --verbose --hold
   tools/soak --without faults,actions --with dead-disk,snapshot
   tools/soak --seeds 10 --with buckets
+  tools/soak mutants
 """
 
 

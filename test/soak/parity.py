@@ -12,6 +12,7 @@ from .disk_faults import DiskFault, SiteFault
 from .manifest import BLOCK_BYTES
 
 DIRECTORY, CODE = "encoded", "4+2"
+DATA_FRAGMENTS, FIRST_PARITY = range(4), 4
 OSTS = 9  # With fewer in three racks, no node could be rebuilt.
 FILES_KEPT = 3
 MIB = 1 << 20
@@ -80,6 +81,16 @@ class EncodedFiles:
     def is_encoded(self, mount, name):
         return execute("tfs", "getstripe", "--parity", self.path(mount, name)).strip() == CODE
 
+    def prefix(self, mount, name):
+        """Of the names of its object files."""
+        path = self.path(mount, name)
+        generation = int(re.match(rb"generation=(\d+)", os.getxattr(path, "trainfs.layout"))[1])
+        return f"{path.stat().st_ino:016x}{generation:08x}"
+
+    def fragments(self, prefix, ost="ost*", number=None):
+        part = "??" if number is None else f"{number + 1:02x}"
+        return list(self.run.cluster.dir.glob(f"{ost}/objects/*/*/{prefix}??{part}????"))
+
     def compare(self, mount, name):
         """No fault excuses a failed read. It bypasses the client's page cache."""
         copy = self.model(f"{name}-{threading.get_ident()}")
@@ -95,6 +106,10 @@ class EncodedFiles:
         """Yields a mount that no fault hits meanwhile. Only one action or fault at a time uses the listed files."""
         with self.lock, self.run.claim(self.mounts(), random) as mount:
             yield mount
+
+
+def holders(paths):
+    return sorted({path.parents[3].name for path in paths})
 
 
 class ParityAction(Action):
@@ -172,17 +187,21 @@ class ParityFault(DiskFault):
         self.files = self.run.encoded
         with self.files.claim(self.random) as self.mount:
             self.names = self.files.encoded_names(self.mount, self.random)
-            holders = sorted(ost for ost in self.cluster.osts if self.fragments(ost, self.names[0]))
-            with self.claim(holders) as first, self.claim(holders) as second:
-                self.hit((first, second))
+            self.prefixes = [self.files.prefix(self.mount, name) for name in self.names]
+            with self.claim(self.first_choices()) as first:
+                if not (others := [ost for ost in self.second_choices() if ost != first]):
+                    raise Incomplete  # Its members have moved.
+                with self.claim(others) as second:
+                    self.hit((first, second))
+
+    def first_choices(self):
+        return holders(self.files.fragments(self.prefixes[0]))
+
+    def second_choices(self):
+        return holders(self.files.fragments(self.prefixes[0]))
 
     def hit(self, osts):
         raise NotImplementedError
-
-    def fragments(self, ost, name):
-        path = self.files.path(self.mount, name)
-        generation = int(re.match(rb"generation=(\d+)", os.getxattr(path, "trainfs.layout"))[1])
-        return list(self.cluster.dir.glob(f"{ost}/objects/*/*/{path.stat().st_ino:016x}{generation:08x}*"))
 
     def compare_all(self):
         for name in self.names:
@@ -202,7 +221,7 @@ class TwoOstsDown(ParityFault):
 
 class DamageFragments(ParityFault):
     def hit(self, osts):
-        for path in [path for ost in osts for name in self.names for path in self.fragments(ost, name)]:
+        for path in [path for ost in osts for each in self.prefixes for path in self.files.fragments(each, ost)]:
             with contextlib.suppress(FileNotFoundError):  # Its member has moved.
                 self.damage(path)
         self.compare_all()
@@ -221,19 +240,56 @@ class DamageFragments(ParityFault):
         self.run.counts[DAMAGED] += 1
 
 
+class DecodeWithShortParity(ParityFault):
+    """A data fragment is down, and the parity that a decoder tries first has lost rows that have data."""
+
+    def first_choices(self):
+        return holders(self.files.fragments(self.prefixes[0], number=self.random.choice(DATA_FRAGMENTS)))
+
+    def second_choices(self):
+        return holders(self.files.fragments(self.prefixes[0], number=FIRST_PARITY))
+
+    def hit(self, osts):
+        down, damaged = osts
+        length = self.random.choice((0, self.random.randrange(3 * MIB)))  # The fourth row is never a hole.
+        self.say(f"{down} is down, and the parity of {self.names[0]} on {damaged} has {length} bytes")
+        self.cluster.stop(down)
+        for path in self.files.fragments(self.prefixes[0], damaged, FIRST_PARITY):
+            with contextlib.suppress(FileNotFoundError):  # Its member has moved.
+                os.truncate(path, length)
+                self.run.counts[DAMAGED] += 1
+        self.compare_all()
+        self.cluster.start(down)
+        self.scrub(damaged)
+
+
 class PowerCutAfterEncoding(SiteFault):
-    """The replicas of the file are garbage at once, so its fragments must be durable."""
+    """The replicas of the file are garbage at once, so its fragments must be durable. Two data fragments are emptied
+    while the power is off, because a read would otherwise need no parity."""
 
     share = 0.5
     osts_min = OSTS
 
+    def perform(self):
+        self.files = self.run.encoded
+        self.mount = self.random.choice(self.files.mounts())
+        super().perform()
+        for ost in holders(self.emptied):
+            self.scrub(ost)
+        self.files.model(self.file).unlink()
+        execute("rm", self.files.path(self.mount, self.file))
+
     def cut(self):
-        files = self.run.encoded
-        name = files.write(mount := self.random.choice(files.mounts()), self.random)
-        files.encode(mount, name)
-        self.say(f"{name} is encoded, and all servers are off")
-        self.cluster.cut_power(*self.cluster.servers)
+        files = self.files
+        self.file = files.write(self.mount, self.random)
+        files.encode(self.mount, self.file)
+        prefix = files.prefix(self.mount, self.file)
+        self.cluster.cut_power(*self.cluster.servers)  # An OSS syncs idle objects by itself after 5 s.
+        numbers = self.random.sample(DATA_FRAGMENTS, 2)
+        self.say(f"{self.file} is encoded, all servers are off, and its fragments {numbers} are emptied")
+        self.emptied = [path for number in numbers for path in files.fragments(prefix, number=number)]
+        for path in self.emptied:
+            os.truncate(path, 0)
+            self.run.counts[DAMAGED] += 1
         self.cluster.start(*self.cluster.servers)
-        files.compare(self.random.choice(files.mounts()), name)
-        files.model(name).unlink()
-        execute("rm", files.path(mount, name))
+        files.compare(self.random.choice(files.mounts()), self.file)

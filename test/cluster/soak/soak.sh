@@ -9,6 +9,7 @@
 unshare --net --mount true || skip "no network namespace can be made here"
 seeded
 soak() { "$ROOT/tools/soak" --build "$build" --dir "$WORK" --seed "$seed" "$@"; }
+"$ROOT/tools/soak" mutants --list >/dev/null # Their patches still apply.
 
 if [ "$TRAINFS_FORM" = short ] && [ -z "${TRAINFS_SANITIZER:-}" ]; then
   soak --seconds 6 --mdts 2 --osts 3 --without actions,faults,scan \
