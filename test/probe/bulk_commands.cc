@@ -115,7 +115,10 @@ Json BulkCommands::locate(const Json& command) {
   const auto layout = striping::decodeLayout(fromHex(command.at("layout").get<std::string>()));
   KJ_REQUIRE(layout.ok(), "malformed layout");
   const ChainId chain = layout->components.at(0).chains.at(0);
-  Json place = {{"generation", layout->generation}, {"chain", chain.value}, {"ost", chain.value}};
+  Json place = {{"generation", layout->generation},
+                {"chain", chain.value},
+                {"name", chainName(chain)},
+                {"ost", chain.value}};
   for (const auto& bytes : command.at("rows")) {
     const auto row = decodeChainRow(fromHex(bytes.get<std::string>()));
     if (!row || row->id != chain || row->head() == nullptr) continue;

@@ -9,7 +9,7 @@ from raw import object_id, worker_of
 
 # BulkOp and BulkStatus in bulk.h.
 HELLO, READ, WRITE, PUNCH, SYNC, STAT, SEEK_DATA, SEEK_HOLE, RESERVE, PEER_HELLO, CHECKSUMS = 1, 2, 3, 4, *range(6, 13)
-OK, STALE_SESSION, RETRY, ASK_HEAD, DENIED = 0, 2, 5, 7, 8
+OK, IO_ERROR, STALE_SESSION, RETRY, ASK_HEAD, DENIED = 0, 1, 2, 5, 7, 8
 BORROW = "short-circuit read"
 NEEDS = {
     **dict.fromkeys([READ, STAT, SEEK_DATA, SEEK_HOLE, CHECKSUMS, BORROW, SYNC], May.READ),
@@ -38,6 +38,7 @@ class Stored:
     generation: int
     grant: int = 0
     write_grant: int = 0  # if not 0, it is sent in place of `grant` with a write or punch
+    offset: int = 0
 
     def grant_for(self, op: int) -> int:
         return self.write_grant if op in (WRITE, PUNCH) and self.write_grant else self.grant
@@ -117,7 +118,7 @@ class Channel:
     def _exchange(self, handle: int, op: int, objects: tuple[Stored, ...]) -> dict:
         first = objects[0]
         extents = [
-            {"object": each.object, "offset": 0, "length": LENGTHS.get(op, 0), "grant": each.grant_for(op)}
+            {"object": each.object, "offset": each.offset, "length": LENGTHS.get(op, 0), "grant": each.grant_for(op)}
             for each in objects
         ]
         return self.client.command(
