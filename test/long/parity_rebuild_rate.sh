@@ -27,7 +27,7 @@ measure() { # OSTS: writes KiB per second to $top/OSTS.rate.
   lost_bytes=$(fragment_bytes_on 0) count=$(all_fragments | wc -l)
   "$tfs" set_param rebuild-rate=2M "$mnt"
   take_down 0
-  "$tfs" ost lost 0 "$mnt"
+  "$tfs" ost lost 0 "$mnt" >/dev/null
   began=${EPOCHREALTIME/./}
   # shellcheck disable=SC2317 # until_true calls it.
   is_rebuilt() { sleep 0.2 && [ "$(group_states)" = healthy ] && [ "$(all_fragments 0 | wc -l)" = "$count" ]; }

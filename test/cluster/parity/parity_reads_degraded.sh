@@ -14,6 +14,9 @@ start_nodes 7
 source=$(cluster_source)
 size=$((24 * mib - 4321))
 put_encoded $size file
+# These end at the borders of blocks and rows.
+read -ra extras <<<"$(by_form 1 "0 1 65535 65537 $((4 * mib - 1))")"
+for extra in "${extras[@]}"; do put_encoded $((16 * mib + extra)) "border$extra"; done
 
 # read_cold: a new client reads the file from start to end. It sets `fetched` and `decoded`.
 read_cold() {
@@ -26,6 +29,7 @@ read_in_other_ways() {
   check_reads borders file
   check_reads threads file --seed "$seed" --reads "$(by_form 4 16)"
   check_reads library file --source "$source"
+  for extra in "${extras[@]}"; do check_reads borders "border$extra"; done
 }
 
 echo "-- healthy"

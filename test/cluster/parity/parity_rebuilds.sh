@@ -15,7 +15,6 @@ put_encoded 16M "${names[@]}"
 save_fragments
 keeps_rack_rule
 
-read_bytes=trainfs_ost_parity_rebuild_read_bytes_total written_bytes=trainfs_ost_parity_rebuild_written_bytes_total
 fullest_ost() { all_fragments | sed 's,.*/ost\([0-9]*\)/objects/.*,\1,' | sort | uniq -c | sort -n | awk 'END { print $2 }'; }
 await_rebuilt() { # [OST]: without that one.
   await_saved_fragments "$@"
@@ -23,16 +22,8 @@ await_rebuilt() { # [OST]: without that one.
   keeps_rack_rule "$@"
 }
 lose() { # OST
-  local lost_bytes read_before written_before
-  lost_bytes=$(fragment_bytes_on "$1")
   take_down "$1"
-  read_before=$(ost_total $read_bytes) written_before=$(ost_total $written_bytes)
-  "$tfs" ost lost "$1" "$mnt"
-  await_rebuilt "$1"
-  if ((lost_bytes > 0)); then
-    within "read" $(($(ost_total $read_bytes) - read_before)) "$lost_bytes" 390 410
-    within "written" $(($(ost_total $written_bytes) - written_before)) "$lost_bytes" 99 102
-  fi
+  lose_and_count "$1" 97 102 await_rebuilt "$1"
   replace_disk "$1"
   await_healthy
 }
@@ -85,7 +76,7 @@ fsck_is_clean
 
 echo "-- one hopeless file"
 if [ "$TRAINFS_FORM" = full ]; then
-  # These share its group. They are sparse, so their rebuild must keep the holes.
+  # These are sparse, so their rebuild must keep the holes.
   mkdir "$mnt/many"
   head -c 4K /dev/urandom >piece
   for number in {1..1000}; do dd if=piece of="$mnt/many/$number" bs=1M seek=16 status=none; done
@@ -95,15 +86,16 @@ fi
 count_replicas() { find "$cluster"/ost*/objects -type f -name '*00????' | wc -l; }
 expect_soon 0 count_replicas
 inode=$(printf %016x "$(stat -c %i "$mnt/file1")")
-other_names() { fragment_names | grep -v "^$inode" | md5sum; }
+other_names() { fragment_names "$@" | grep -v "^$inode" | md5sum; }
 names_before=$(other_names) before=$(stored_bytes)
 read -r first second third <<<"$(holders file1 0 1 4)"
 take_down "$first" "$second" "$third"
 for number in 1 4; do rm "$(fragment_file file1 $number)"; done
 bring_up "$second" "$third"
+await_offline "$first"
+others_are_stored() { [ "$(other_names "$first")" = "$names_before" ] && [ "$(group_states)" = healthy ]; }
+lose_and_count "$first" 0 102 until_true 300 others_are_stored
 replace_disk "$first"
-others_are_stored() { [ "$(other_names)" = "$names_before" ]; }
-until_true 300 others_are_stored
 expect_soon healthy group_states
 within "stored" "$(stored_bytes)" "$before" 80 110
 minicluster remount "$mnt"

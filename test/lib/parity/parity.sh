@@ -4,6 +4,7 @@
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 mib=$((1 << 20))
+rebuild_read=trainfs_ost_parity_rebuild_read_bytes_total rebuild_written=trainfs_ost_parity_rebuild_written_bytes_total
 
 # start_nodes OSTS [MOUNT...]: as start_racks, but all nodes are in one rack.
 start_nodes() {
@@ -138,13 +139,31 @@ await_offline() {
 
 # ost_total METRIC: prints the sum over the OSSs that run.
 ost_total() {
-  local name running value sum=0
-  running=$({ minicluster status || true; } | awk '$1 ~ /^ost/ && $2 == "pid" { print $1 }')
-  for name in $running; do
-    value=$(metric "$name" "$1")
-    sum=$((sum + value))
-  done
-  echo $sum
+  python3 - "$cluster" "$1" <<'PYTHON'
+import json, pathlib, re, socket, sys
+cluster, name, total = pathlib.Path(sys.argv[1]), sys.argv[2], 0
+for node, plan in json.loads((cluster / "minicluster.json").read_text())["nodes"].items():
+    if plan["kind"] == "ost" and (cluster / "run" / node).exists():
+        with socket.create_connection(("127.0.0.1", plan["metrics"]), timeout=60) as server:
+            server.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
+            values = re.findall(rf"^{name}(?:{{.*}})? (\S+)$", server.makefile().read(), re.MULTILINE)
+        total += sum(map(float, values or sys.exit(f"{node} has no metric {name}")))
+print(int(total))
+PYTHON
+}
+
+# lose_and_count OST LEAST MOST COMMAND...: declares an OST that is down lost, and runs the command, which awaits the
+# rebuild. That writes between these percentages of the blocks of its fragments. It reads four times as much, and tables.
+lose_and_count() {
+  local lost_bytes read_before written_before
+  lost_bytes=$(find "$cluster/ost$1/objects" -type f ! -name '*00????' -printf '%b\n' |
+    awk '{ sum += int(($1 + 127) / 128) * 65536 } END { printf "%.0f\n", sum }')
+  read_before=$(ost_total $rebuild_read) written_before=$(ost_total $rebuild_written)
+  "$tfs" ost lost "$1" "$mnt" >/dev/null
+  "${@:4}"
+  ((lost_bytes > 0)) || return 0
+  within "read" $(($(ost_total $rebuild_read) - read_before)) "$lost_bytes" $((4 * $2)) $((4 * $3 + 2))
+  within "written" $(($(ost_total $rebuild_written) - written_before)) "$lost_bytes" "$2" "$3"
 }
 
 # within WHAT VALUE BASE LEAST MOST: the value is between these percentages of the base.

@@ -6,6 +6,7 @@ library   through the Python package, from --source
 borders   short ranges across the borders of blocks, units and rows, and across the end
 threads   --threads threads share one descriptor, and each reads --reads random ranges
 blocks    the same with single blocks of 64 KiB
+units     the same with whole units of 1 MiB
 errors    each block by itself; prints the number of blocks that fail with EIO
 """
 
@@ -23,7 +24,9 @@ BLOCK_BYTES, UNIT_BYTES = 1 << 16, 1 << 20
 
 class Reader:
     def __init__(self, args):
-        self.args, self.model = args, args.model.read_bytes()
+        self.args = args
+        with args.model.open("rb") as model:  # It may be large and sparse.
+            self.model = mmap.mmap(model.fileno(), 0, prot=mmap.PROT_READ)
 
     def require(self, data, offset, length):
         if data != self.model[offset : offset + length]:
@@ -81,6 +84,9 @@ class Reader:
     def blocks(self):
         self.in_threads(lambda choice: (choice.randrange(0, len(self.model), BLOCK_BYTES), BLOCK_BYTES))
 
+    def units(self):
+        self.in_threads(lambda choice: (choice.randrange(0, len(self.model), UNIT_BYTES), UNIT_BYTES))
+
     def errors(self):
         descriptor, failures = self.open(os.O_DIRECT), 0
         for offset in reversed(range(0, len(self.model), BLOCK_BYTES)):  # This order starts no read-ahead.
@@ -95,7 +101,7 @@ class Reader:
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("way", choices=["read", "mmap", "library", "borders", "threads", "blocks", "errors"])
+    parser.add_argument("way", choices=["read", "mmap", "library", "borders", "threads", "blocks", "units", "errors"])
     parser.add_argument("file", type=Path, help="for the library, it must be in the root directory")
     parser.add_argument("model", type=Path)
     parser.add_argument("--source", help="HOST:PORT,...:/trainfs")
