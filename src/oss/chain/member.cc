@@ -592,12 +592,14 @@ Task<Result<Member::Restored>> Member::restoreFromPeers(ChainEpoch& epoch, Objec
       if (position < epoch.serving) outcome = Restored::kOnlyElsewhere;
     }
   }
+  if (outcome == Restored::kOnlyElsewhere) co_return outcome;
   const auto restored = co_await restoreFromFormer(epoch, object, block);
   if (!restored) co_return restored.error();
   co_return *restored ? Restored::kHere : outcome;
 }
 
-// It never waits for one that is down. The stored checksum rules out a stale block.
+// It gives up on one that is down. The stored checksum rules out a stale block, unless that is
+// zeros: an index that has lost checksums shows zeros too.
 Task<Result<bool>> Member::restoreFromFormer(ChainEpoch& epoch, ObjectId object, uint64_t block) {
   const PeerRequest request{
       .op = PeerOp::kFetch, .flags = kPeerOfFormer, .object = object, .offsetBytes = block};
@@ -608,7 +610,8 @@ Task<Result<bool>> Member::restoreFromFormer(ChainEpoch& epoch, ObjectId object,
   const auto replies = co_await queries.askAll(epoch, std::move(calls));
   if (epoch.ended) co_return Errno(ESTALE);
   for (const PeerReply& reply : replies) {
-    if (reply.error != 0) continue;
+    if (reply.error != 0 || blockSum(reply.data.data(), reply.data.size()) == zeroBlockSum())
+      continue;
     const auto restored = co_await store.scrubber().restoreBlock(object, block, reply.data);
     if (!restored || *restored) co_return restored;
   }
@@ -640,6 +643,11 @@ Task<Result<uint64_t>> Member::repair(ChainEpoch& epoch, ObjectId object, FileRa
   uint64_t repaired = 0;
   const uint64_t end = blocksOf(std::min(range.endBytes(), whole->sizeBytes));
   for (uint64_t block = range.offsetBytes / kBlockBytes; block < end; ++block) {
+    if (block % kChunkBlocks == 0) {  // a sparse object can be far too long to read
+      const auto next = co_await store.checksums(object, {block, block});
+      if (next) block = next->nextBlock;
+      if (block >= end) break;
+    }
     if (epoch.ended) co_return Errno(ESTALE);
     PeerReply own;
     if (co_await fetch(object, block, own)) continue;

@@ -252,6 +252,29 @@ TEST_CASE("a stale copy repairs nothing, and goes when the object is replaced", 
   }
 }
 
+TEST_CASE("a stale hole does not replace a block that has lost its checksum", "[oss][former]") {
+  ChainFixture f;
+  const ObjectId object = objectNumber(1);
+  f.change({.op = PeerOp::kPunch,
+            .object = object,
+            .offsetBytes = kBlockBytes,
+            .lengthBytes = kBlockBytes});
+  f.rebuildFromFirst();
+  f.write(1);
+  const Bytes data(kBlockBytes, std::byte{1});
+  const uint64_t ofZeros = zeroBlockSum();
+  const std::atomic<bool> ended{false};
+  for (const uint32_t ost : {0, 3, 4}) {
+    ObjectStore& store = f.nodes[ost]->store;
+    REQUIRE(f.wait(store.write(object, kBlockBytes, data, &ofZeros, Admission(ended))).ok());
+    REQUIRE(f.wait(store.sync(object)).ok());
+  }
+  REQUIRE(f.read(3, 1) == EIO);
+  f.bringUp(1);
+  f.awaitSecondQuestion();
+  CHECK(f.read(3, 1) == EIO);
+}
+
 TEST_CASE("a former member keeps the replica of a lost object", "[oss][former]") {
   ChainFixture f;
   REQUIRE(f.wait(f.nodes[0]->store.discard(objectNumber(1))).ok());
