@@ -154,15 +154,28 @@ TEST_CASE("a group's new member needs enough fragments", "[groups]") {
 
 TEST_CASE("groups vary, and one is writable while OSTs are down", "[groups]") {
   Groups cluster("aaaaaaaaaaaa");
-  CHECK(cluster.rows().size() <= 96);
+  CHECK(cluster.rows().size() <= 192);
   std::set<uint32_t> fragments;
   for (const uint32_t id : cluster.supervisor.table().chainsOf(0))
     fragments.insert(cluster.rows().at(id).find(0)->fragment);
-  CHECK(cluster.supervisor.table().chainsOf(0).size() >= 16);
+  CHECK(cluster.supervisor.table().chainsOf(0).size() >= 32);
   CHECK(fragments.size() >= 4);
   for (const uint32_t ost : {0U, 2U, 3U, 7U, 8U, 11U}) cluster.stop(ost);
   CHECK(std::ranges::any_of(cluster.rows(), [](auto& each) { return each.second.isWritable(); }));
   CHECK(cluster.supervisor.force(kGroup, 1, cluster.now) == ForceResult::kIsGroup);
+}
+
+TEST_CASE("the rebuilds of an OST's fragments spread over the targets", "[groups]") {
+  Groups cluster(std::string(20, 'a'));
+  cluster.facts[0].lost = true;
+  cluster.stop(0);
+  cluster.pass(1s);
+  std::map<uint32_t, uint32_t> moves;  // by target
+  for (const auto& [id, row] : cluster.rows())
+    for (const ChainMember& member : row.members)
+      if (member.state == MemberState::kSyncing) ++moves[member.ost];
+  CHECK(moves.size() == 19);
+  for (const auto& [ost, count] : moves) CHECK(count <= 3);
 }
 
 TEST_CASE("each of nine nodes in three racks can be lost or drained", "[groups]") {

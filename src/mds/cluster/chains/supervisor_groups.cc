@@ -123,7 +123,9 @@ bool Supervisor::rebuildFragment(ChainRow& row, uint32_t from, Sites targets, In
     const bool wasMember = std::ranges::find(row.former, site.ost) != row.former.end();
     // Otherwise the fragment would wander between full OSTs.
     if (isFull && (mayFill || wasMember)) return std::nullopt;
-    return (mayFill ? 4 : 0) + (busy ? 2 : 0) + (wasMember ? 1 : 0);
+    const uint32_t drawback = (mayFill ? 4 : 0) + (busy ? 2 : 0) + (wasMember ? 1 : 0);
+    // A target receives K times what it stores, so the one with the most moves finishes last.
+    return (drawback * kMovesPerTargetMax) + (busy ? 0 : site.incoming);
   };
   const Site* target = chooseMember(table_, sites, targets, rulesFor(row.id), judge);
   if (target != nullptr && isOptional) {

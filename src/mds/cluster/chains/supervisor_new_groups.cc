@@ -24,7 +24,7 @@ namespace trainfs::mds::chains {
 namespace {
 
 // Each OST is in this many groups of a kind for each of `chains-per-ost`.
-constexpr size_t kGroupsPerChainOfOst = 2;
+constexpr size_t kGroupsPerChainOfOst = 4;
 // OSTs that join or return empty get groups too, up to this multiple of the necessary number.
 constexpr size_t kGroupSurplusMax = 3;
 
