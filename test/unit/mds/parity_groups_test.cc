@@ -69,12 +69,14 @@ struct Groups {
     for (const ChainRow& changed : supervisor.takeChanges())
       REQUIRE(decodeChainRow(encodeChainRow(changed)) == changed);
   }
-  // Plays the OSTs' part in rebuilds.
+  // Plays the OSTs' part in rebuilds. One that is full cannot finish.
   void heal(int rounds = 60) {
     for (int round = 0; round < rounds; ++round) {
       pass(1s);
       for (const auto& [id, each] : std::map(rows()))
-        for (const auto& member : each.members) supervisor.report(member.ost, resynced(each), now);
+        for (const auto& member : each.members)
+          if (facts[member.ost].availableBytes > kGiB)
+            supervisor.report(member.ost, resynced(each), now);
     }
   }
   const std::map<uint32_t, ChainRow>& rows() const { return supervisor.table().rows(); }
@@ -192,7 +194,8 @@ TEST_CASE("each of nine nodes in three racks can be lost or drained", "[groups]"
       cluster.facts[ost].lost = true;
       cluster.stop(ost);
     }
-    cluster.heal(30);
+    // Each group has one legal target, which takes a few moves at a time.
+    cluster.heal(static_cast<int>(cluster.supervisor.table().chainsOf(ost).size()));
     REQUIRE(cluster.supervisor.table().chainsOf(ost).empty());
     REQUIRE(cluster.allWritable(2));
     cluster.supervisor.setConfig({});
