@@ -13,6 +13,7 @@ idle machine. The cluster has seven OSTs on seven nodes. It is made in DIR, and 
 
 import argparse
 import contextlib
+import mmap
 import os
 import sys
 import time
@@ -24,6 +25,12 @@ from commands import MINICLUSTER, BenchError, program, run
 
 MIB = 1 << 20
 HEALTHY_MIN, DEGRADED_MIN = 0.95, 0.6
+
+
+def touch_free_memory(length):
+    """A virtual machine may return large free blocks to its host, and then pays for the first access to them. The page
+    cache takes more such blocks for one file than for the other, so the ratio would measure the hypervisor."""
+    mmap.mmap(-1, length, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE).close()
 
 
 class Bench:
@@ -70,6 +77,7 @@ class Bench:
         for stored in self.object_files():
             with contextlib.suppress(FileNotFoundError), stored.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        touch_free_memory(3 * path.stat().st_size)  # The client and the OSTs each cache the file.
         buffer, total = bytearray(MIB), 0
         began = time.perf_counter()
         with path.open("rb", buffering=0) as file:
