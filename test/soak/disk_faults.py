@@ -9,7 +9,7 @@ import time
 
 from . import ROOT, steps
 from .actions import Incomplete
-from .base import TIMEOUT_SECONDS, Failure, execute, wait_until_none
+from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, wait_until_none
 from .faults import Fault
 from .manifest import BLOCK_BYTES
 from .trees import Dataset
@@ -227,3 +227,50 @@ class RotAndCrash(Corruption):
                 self.cluster.stop(ost)
             self.cluster.start(ost)
             self.scrub(ost)
+
+
+class RotDuringRebuild(DiskFault):
+    """Two copies of a file are rebuilt from the third, which has a corrupt block. Their OSTs must bring it back."""
+
+    osts_min = 6  # two to rebuild on, while another drains
+
+    def perform(self):
+        path = self.run.mounts[0].path / f"{self.name}{next(self.run.numbers)}"
+        model = self.run.dir / path.name
+        model.write_bytes(self.random.randbytes(4 * BLOCK_BYTES))
+        execute("tfs", "setstripe", "-c", 1, path)
+        execute("dd", f"if={model}", f"of={path}", "conv=notrunc,fsync", "bs=1M")
+        pattern = f"ost*/objects/*/*/{path.stat().st_ino:016x}*"
+
+        def replicas():
+            return {each.parents[3].name: each for each in self.cluster.dir.glob(pattern)}
+
+        holders = sorted(replicas())
+        with self.claim(holders) as first, self.claim(holders) as second:
+            third = [replica for ost, replica in replicas().items() if ost not in (first, second)]
+            is_in_place = len(third) == 1 and sorted(replicas()) == holders  # Otherwise a member is moving.
+            if is_in_place:
+                self.say(f"{first} and {second} are down, and the third copy of {path.name} is corrupt")
+                for ost in first, second:
+                    self.cluster.stop(ost, "stop")
+                with third[0].open("r+b") as file:
+                    os.pwrite(file.fileno(), b"ROT!", self.random.randrange(3 * BLOCK_BYTES))
+                wait_until_none(lambda: len(replicas().keys() - {first, second}) < 3 and "no rebuild has begun")
+                for ost in first, second:
+                    self.cluster.start(ost)
+                wait_until_none(lambda: self.difference(path, model))
+        execute("rm", path, model)
+        if not is_in_place:
+            raise Incomplete
+        for _ in range(2):  # A scrub may have reported the object meanwhile.
+            self.cluster.insist("scrub", "start", "--wait")
+
+    def difference(self, path, model):
+        copy = model.with_suffix(".read")
+        try:
+            execute("dd", f"if={path}", f"of={copy}", "iflag=direct", "bs=1M")
+        except CommandFailed as failure:
+            return str(failure)
+        execute("cmp", copy, model)
+        copy.unlink()
+        return None

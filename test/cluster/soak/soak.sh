@@ -20,7 +20,7 @@ losetup --find >/dev/null || skip "this machine has no loop devices"
 need_program restic restic
 if [ -n "${TRAINFS_SANITIZER:-}" ]; then
   soak --seconds 300 --mdts 2 --without migrate-to-pool \
-    --with clients,snapshot,restore,restore-during-empty,migrate,kill-oss,kill-mds,dead-disk,rot-and-crash
+    --with clients,snapshot,restore,restore-during-empty,migrate,kill-oss,kill-mds,dead-disk,rot-and-crash,parity
 else
   soak --seeds 2
 fi
