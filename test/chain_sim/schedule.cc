@@ -521,15 +521,16 @@ bool Schedule::hasLostEnd(const Object& object) const {
   const ChainRow& row = mdt_.row(object.chain);
   if (row.copies() != 2 || row.serving() != 1) return false;
   const auto own = cluster_.nodes[row.head()->ost].disk.find(object.id);
-  return own && std::ranges::any_of(row.members, [&](const ChainMember& member) {
-           const auto other = cluster_.nodes[member.ost].disk.find(object.id);
-           if (!member.complete || !other || other->cells <= own->cells) return false;
-           for (uint32_t cell = 0; cell < other->cells; ++cell)
-             if (other->isCorrupt(cell) &&
-                 kBorders[cell] / kBlockBytes >= kBorders[own->cells] / kBlockBytes)
-               return true;
-           return false;
-         });
+  if (!own) return false;
+  return std::ranges::any_of(row.members, [&](const ChainMember& member) {
+    const auto other = cluster_.nodes[member.ost].disk.find(object.id);
+    if (!member.complete || !other || other->cells <= own->cells) return false;
+    for (uint32_t cell = 0; cell < other->cells; ++cell)
+      if (other->isCorrupt(cell) &&
+          kBorders[cell] / kBlockBytes >= kBorders[own->cells] / kBlockBytes)
+        return true;
+    return false;
+  });
 }
 
 std::string Schedule::whyNotWhole() const {

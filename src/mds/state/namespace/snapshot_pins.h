@@ -7,6 +7,7 @@
 #include "mds/state/model/command.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/store/store.h"
+#include "trainfs/result.h"
 
 namespace trainfs::mds {
 

@@ -15,6 +15,7 @@
 #include "mds/state/namespace/shares.h"
 #include "mds/state/ops/op_run.h"
 #include "striping/layout.h"
+#include "striping/layout_record.h"
 
 namespace trainfs::mds {
 namespace {
