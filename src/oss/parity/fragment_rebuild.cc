@@ -18,8 +18,6 @@ namespace trainfs::oss {
 
 namespace {
 
-// An encoding may still want to seal a fragment that it has written this recently.
-constexpr std::chrono::minutes kEncodingPauseMax{10};
 // The fragment's lock is held meanwhile, and a purge may have to destroy that fragment.
 constexpr std::chrono::seconds kRebuildAwaitsTrashMax{5};
 constexpr std::byte kCorruptFiller{0xdb};
@@ -33,14 +31,12 @@ Task<Result<bool>> FragmentRepair::replace() {
   if (!sealed || !underRepair) co_return localFailure(Errno(EIO));
   const bool wasNeeded = *sealed || *underRepair;
   if (!wasNeeded && epoch_.serves()) {
-    const auto figures = co_await member_.store.stat(fragment_);
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    const auto isOpen = member_.marks.has(Mark::kOpen, group_, fragment_);
-    if (figures && figures->exists && isOpen && *isOpen &&
-        now - std::chrono::seconds(figures->mtime.seconds) < kEncodingPauseMax)
-      co_return false;
+    const auto encodes = co_await member_.isBeingEncoded(group_, fragment_);
+    if (!encodes) co_return localFailure(encodes.error());
+    if (*encodes) co_return false;
   }
-  const Status found = co_await sources_.findForRebuild(wasNeeded ? fileBytes() : 0);
+  // The file counts without its marks too, because the index may have lost them.
+  const Status found = co_await sources_.findForRebuild(fileBytes());
   if (auto status = mayContinue(); !status) co_return status.error();
   if (found.errnoOrZero() == ENOENT) {
     // It may also be an unfinished encoding, or an object that is being destroyed.
@@ -203,8 +199,8 @@ Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
   const BlockRange blocks{.first = first, .end = first + blocksOf(words.size_bytes())};
   std::vector<uint64_t> own(blocks.end - blocks.first, kNoDataChecksum);
   if (keepsFile_) {
-    // A corrupt last block has no checksum to offer, and is overwritten like any other.
-    const auto found = co_await member_.store.contentChecksums(fragment_, blocks);
+    // A block without a usable checksum is overwritten like any other.
+    const auto found = co_await member_.store.confirmedChecksums(fragment_, blocks);
     own = found && !found->empty() ? *found : std::vector<uint64_t>(own.size(), kUnknownChecksum);
   }
   for (size_t i = 0; i < own.size(); ++i) {

@@ -8,6 +8,7 @@
 
 #include "base/task.h"
 #include "oss/chain/peer_message.h"
+#include "oss/parity/checksum_table.h"
 #include "oss/parity/group_member.h"
 #include "oss/store/chain_board.h"
 #include "trainfs/protocol/bulk.h"
@@ -34,7 +35,7 @@ Task<bool> holderHasSameFragment(GroupMember& member, ChainEpoch& epoch, uint32_
     const auto replies = co_await member.askAll(epoch, std::move(calls));
     const PeerReply& theirs = replies.front();
     if (theirs.error != 0 || !theirs.exists() || theirs.isDamaged() ||
-        theirs.sizeBytes != sizeBytes)
+        theirs.sizeBytes != sizeBytes || std::ranges::count(theirs.words, kUnknownChecksum) > 0)
       co_return false;
     const PeerReply own = co_await member.answer(epoch, request);
     if (own.error != 0 || !own.exists() || own.words != theirs.words) co_return false;

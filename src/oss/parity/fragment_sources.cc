@@ -133,13 +133,18 @@ uint32_t FragmentSources::chooseShape(const std::vector<Witness>& witnesses) {
   return bestVotes;
 }
 
-// The row does not say which fragments they had. Several windows may run this at once.
+// The row does not say which fragments they had, or which members have joined again with another
+// fragment. Several windows may run this at once.
 Task<> FragmentSources::findFormer() {
   if (former_) co_return;
   Holders asked;
   for (const uint32_t ost : epoch_.row.former)
     for (uint32_t i = 0; i < code_.fragments(); ++i)
       asked.push_back({.ost = ost, .fragment = i, .isFormer = true});
+  for (const ChainMember& member : epoch_.row.members)
+    for (uint32_t i = 0; member.getsChanges() && i < code_.fragments(); ++i)
+      if (i != member.fragment)
+        asked.push_back({.ost = member.ost, .fragment = i, .isFormer = true});
   const PeerRequest request{.op = PeerOp::kFragmentChecksums};
   const auto replies = co_await ask(asked, request);
   former_ = witnessesOf(asked, replies);

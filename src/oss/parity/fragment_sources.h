@@ -27,8 +27,7 @@ class FragmentSources {
   // fragment counts, or that of a member with the same one.
   // ENOENT: too few fragments exist. EAGAIN: silent members may have enough.
   Task<Status> findForRepair() { return find(/*withOwn=*/true, 0); }
-  // This member is no source. If it has had the fragment, the length of its file can be one of the
-  // K; otherwise `fileBytes` is 0.
+  // This member is no source, but the length of its file can be one of the K. 0: it has none.
   Task<Status> findForRebuild(uint64_t fileBytes) { return find(/*withOwn=*/false, fileBytes); }
   const FragmentShape& shape() const { return *shape_; }
   bool isConfirmed() const { return isConfirmed_; }  // by K fragments
@@ -50,7 +49,7 @@ class FragmentSources {
  private:
   struct Holder {
     uint32_t ost = 0, fragment = 0;
-    bool isFormer = false;  // nothing waits for it
+    bool isFormer = false;  // the row no longer gives it that fragment, so nothing waits for it
   };
   using Holders = std::vector<Holder>;
   struct Witness {

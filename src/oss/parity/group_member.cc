@@ -4,8 +4,10 @@
 #include <array>
 #include <bit>
 #include <cerrno>
+#include <chrono>
 #include <set>
 
+#include "oss/parity/checksum_table.h"
 #include "parity/coder.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/fragments.h"
@@ -16,6 +18,7 @@ namespace {
 
 constexpr uint32_t kWindowsInFlightMax = 6, kWindowReadsMax = 8;
 constexpr unsigned kZerosMaskShift = 32;
+constexpr std::chrono::minutes kEncodingPauseMax{10};
 
 // Only EIO says something about the fragment.
 PeerReply failedReply(Errno error) {
@@ -65,6 +68,16 @@ GroupMember::Pin::~Pin() {
 }
 
 // ---- this OST's fragments ----
+
+Task<Result<bool>> GroupMember::isBeingEncoded(ChainId group, ObjectId fragment) {
+  const auto isOpen = marks.has(Mark::kOpen, group, fragment);
+  if (!isOpen || !*isOpen) co_return isOpen;
+  const auto figures = co_await store.stat(fragment);
+  if (!figures || !figures->exists) co_return false;
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  co_return std::chrono::abs(now - std::chrono::seconds(figures->mtime.seconds)) <
+      kEncodingPauseMax;
+}
 
 Task<Status> GroupMember::seal(ChainId group, ObjectId fragment) {
   const auto existed = co_await store.sync(fragment);
@@ -124,6 +137,11 @@ Task<PeerReply> GroupMember::readBlocks(ObjectId fragment, uint64_t first, Block
   BlockMask zeros = 0, sent = 0;
   for (size_t i = 0; i < stored->sums.size(); ++i)
     if (hasBlock(wanted, i) && stored->sums[i] == zeroBlockSum()) zeros |= 1U << i;
+  if (zeros != 0) {
+    // A chunk that the index has lost stands for zeros too. Then the file's blocks are read.
+    const auto confirmed = co_await store.confirmedChecksums(fragment, window);
+    if (!confirmed) zeros = 0;
+  }
   wanted &= ~zeros;
   PeerReply reply{.flags = kPeerExists, .sizeBytes = stored->sizeBytes};
   reply.data.reserve(std::popcount(wanted) * kBlockBytes);
@@ -145,6 +163,21 @@ Task<PeerReply> GroupMember::readBlocks(ObjectId fragment, uint64_t first, Block
   co_return reply;
 }
 
+// A block has no data only if the index and the file agree on that.
+Task<Result<std::vector<uint64_t>>> GroupMember::checksumsOrUnknown(ObjectId fragment,
+                                                                    BlockRange blocks) {
+  auto values = co_await store.confirmedChecksums(fragment, blocks);
+  if (values.errnoOrZero() != EIO) co_return values;
+  values = co_await store.contentChecksums(fragment, blocks);
+  for (uint64_t i = 0; values && i < values->size(); ++i) {
+    if ((*values)[i] != kNoDataChecksum) continue;
+    const BlockRange block{.first = blocks.first + i, .end = blocks.first + i + 1};
+    const auto confirmed = co_await store.confirmedChecksums(fragment, block);
+    if (!confirmed) (*values)[i] = kUnknownChecksum;
+  }
+  co_return values;
+}
+
 Task<PeerReply> GroupMember::checksums(const PeerRequest& request) {
   const auto figures = co_await store.stat(request.object);
   if (!figures) co_return failedReply(figures.error());
@@ -153,7 +186,7 @@ Task<PeerReply> GroupMember::checksums(const PeerRequest& request) {
   if (request.lengthBytes == 0) co_return reply;
   const BlockRange blocks{.first = request.offsetBytes,
                           .end = request.offsetBytes + request.lengthBytes};
-  auto values = co_await store.contentChecksums(request.object, blocks);
+  auto values = co_await checksumsOrUnknown(request.object, blocks);
   if (!values) co_return failedReply(values.error());
   reply.words = std::move(*values);
   co_return reply;
@@ -183,18 +216,26 @@ PeerReply GroupMember::list(const ChainEpoch& epoch, const PeerRequest& request)
   return reply;
 }
 
+Task<PeerReply> GroupMember::describeUnsealed(ChainId group, ObjectId fragment) {
+  const auto isOpen = marks.has(Mark::kOpen, group, fragment);
+  const auto isOwed = isUnderRepair(group, fragment);
+  if (!isOpen || !isOwed) co_return PeerReply{.error = EAGAIN};
+  if (*isOwed) co_return PeerReply{.flags = kPeerDamaged};
+  const auto encodes = co_await isBeingEncoded(group, fragment);
+  // The client may have sealed it meanwhile.
+  const auto sealed = isSealed(group, fragment);
+  if (!encodes || !sealed || *sealed) co_return PeerReply{.error = EAGAIN};
+  if (*encodes) co_return PeerReply{.value = kFragmentIsBeingEncoded};
+  if (*isOpen || store.hasFile(fragment)) co_return PeerReply{.flags = kPeerDamaged};
+  co_return PeerReply{};
+}
+
 Task<PeerReply> GroupMember::answer(const ChainEpoch& epoch, const PeerRequest& request) {
   if (request.op == PeerOp::kListFragments) co_return list(epoch, request);
   const auto sealed = isSealed(epoch.row.id, request.object);
   if (!sealed) co_return PeerReply{.error = EAGAIN};
   if (!*sealed && request.op == PeerOp::kFetchFragment) co_return PeerReply{};
-  if (!*sealed) {
-    const auto isOpen = marks.has(Mark::kOpen, epoch.row.id, request.object);
-    const auto isOwed = isUnderRepair(epoch.row.id, request.object);
-    if (!isOpen || !isOwed) co_return PeerReply{.error = EAGAIN};
-    if (*isOwed) co_return PeerReply{.flags = kPeerDamaged};
-    co_return PeerReply{.value = *isOpen ? kFragmentIsBeingEncoded : 0};
-  }
+  if (!*sealed) co_return co_await describeUnsealed(epoch.row.id, request.object);
   co_await reading_.acquire();
   auto reading = request.op == PeerOp::kFetchFragment
                      ? readBlocks(request.object, request.offsetBytes,

@@ -26,7 +26,8 @@ constexpr bool hasBlock(BlockMask mask, uint64_t index) {
   return ((mask >> index) & 1U) != 0;
 }
 
-// The `value` of a reply without kPeerExists: a client is still writing the fragment.
+// The `value` of a reply without kPeerExists: a client is still writing the fragment. Such a reply
+// has kPeerDamaged instead if there is any other trace of the fragment.
 inline constexpr uint64_t kFragmentIsBeingEncoded = 1;
 
 // The blocks that a reply to kFetchFragment has, or names as zeros.
@@ -84,6 +85,9 @@ class GroupMember : public MemberContext {
   Result<bool> isUnderRepair(ChainId group, const ObjectId& fragment) {
     return marks.has(Mark::kOwed, group, fragment);
   }
+  // It is open, and was written so recently that a client may still want to seal it. The mark alone
+  // proves nothing, because an index that has lost the seal may take it from the mark log again.
+  Task<Result<bool>> isBeingEncoded(ChainId group, ObjectId fragment);
   // The caller of these two holds the lock alone. Both are durable.
   Task<Status> seal(ChainId group, ObjectId fragment);
   Task<Status> unsealForRepair(ChainId group, ObjectId fragment);
@@ -114,7 +118,9 @@ class GroupMember : public MemberContext {
  private:
   Task<bool> appendBlocks(ObjectId fragment, BlockRange blocks, uint64_t sizeBytes,
                           PeerReply& reply);
+  Task<Result<std::vector<uint64_t>>> checksumsOrUnknown(ObjectId fragment, BlockRange blocks);
   Task<PeerReply> checksums(const PeerRequest& request);
+  Task<PeerReply> describeUnsealed(ChainId group, ObjectId fragment);
   PeerReply list(const ChainEpoch& epoch, const PeerRequest& request);
 
   std::map<ObjectId, Gate> gates_;

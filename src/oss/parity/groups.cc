@@ -211,10 +211,10 @@ Task<PeerReply> Groups::serve(PeerRequest request) {
   const ChainEpochPtr epoch = find(request.chain);
   if (!epoch || epoch->row.epoch < request.epoch) co_return PeerReply{.error = EAGAIN};
   const bool lists = request.op == PeerOp::kListFragments;
-  // A former member offers whatever it still has.
+  // An OST offers whatever it still has from an earlier membership.
+  const bool isEarlier = epoch->isFormer || fragmentOf(request.object) != epoch->fragment;
   const bool answers =
-      lists ? epoch->serves() && epoch->row.epoch == request.epoch
-            : epoch->isFormer || (epoch->serves() && fragmentOf(request.object) == epoch->fragment);
+      lists ? epoch->serves() && epoch->row.epoch == request.epoch : isEarlier || epoch->serves();
   if (epoch->row.verifier != request.verifier || epoch->retired || !answers)
     co_return PeerReply{.error = ESTALE};
   // The sender may have an older list of this server's ports.
@@ -223,13 +223,12 @@ Task<PeerReply> Groups::serve(PeerRequest request) {
     co_return PeerReply{.error = EAGAIN};
   PeerReply reply = co_await member_.answer(*epoch, request);
   // The sender may have the blocks that are missing here.
-  if ((request.flags & kPeerReleases) != 0 && reply.exists() && reply.isDamaged() &&
-      epoch->serves())
+  if ((request.flags & kPeerReleases) != 0 && reply.exists() && reply.isDamaged() && !isEarlier)
     wantWholeRepair(request.chain, request.object);
   // Otherwise only a rebuild starts repairs here. Two repairs could start each other for ever.
   if ((request.flags & kPeerResyncs) == 0 || lists) co_return reply;
   const bool fetches = request.op == PeerOp::kFetchFragment && reply.exists();
-  if (epoch->serves() &&
+  if (!isEarlier &&
       (reply.error == EIO || (fetches && answeredBlocks(reply) != request.lengthBytes)))
     wantRepair(request.chain, request.object,
                {.first = request.offsetBytes, .end = request.offsetBytes + kFragmentWindowBlocks});
@@ -243,7 +242,8 @@ Task<PeerReply> Groups::serve(PeerRequest request) {
 std::optional<ChainId> Groups::groupOfSealed(const ObjectId& fragment) {
   const auto group = groupOf(fragment);
   if (!group || !*group || !checkSealed(**group, fragment)) return std::nullopt;
-  if (const ChainEpochPtr epoch = find(**group); epoch && epoch->isFormer) return std::nullopt;
+  const ChainEpochPtr epoch = find(**group);
+  if (epoch && (epoch->isFormer || fragmentOf(fragment) != epoch->fragment)) return std::nullopt;
   return *group;
 }
 

@@ -119,7 +119,7 @@ class Groups {
   Task<> countObjects(ChainEpoch& epoch);
   Task<> rebuildAll(ChainEpoch& epoch, Pass& pass);
   Task<> rebuildOne(ChainEpoch& epoch, ObjectId fragment, Pass& pass, Permits& finished);
-  Task<> leave(ChainEpochPtr epoch);
+  Task<> release(ChainEpochPtr epoch);
   Task<Status> removeUnneeded(ChainEpoch& epoch);
   Task<> removeOne(ChainEpoch& epoch, ObjectId fragment, Status& status, Permits& parallel);
 
@@ -127,7 +127,7 @@ class Groups {
   uint64_t version_ = 0;  // of the board
   std::map<ChainId, ChainEpochPtr> groups_;
   std::map<ObjectId, WantedRepair> repairs_;
-  std::set<ChainId> keeping_;  // the log says that unconfirmed fragments of these groups stay
+  std::set<ChainId> keeping_;  // groups with unconfirmed fragments of an earlier membership
   uint32_t repairing_ = 0, tasks_ = 0;
   Permits rebuilding_;  // objects, of all groups
 };

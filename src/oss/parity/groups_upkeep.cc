@@ -35,7 +35,8 @@ void Groups::refresh() {
   if (std::exchange(version_, version) == version) return;
   for (const ChainEpochPtr& epoch : member_.board.epochs()) {
     if (!epoch->row.isGroup() || std::exchange(groups_[epoch->row.id], epoch) == epoch) continue;
-    if (epoch->isFormer) start(leave(epoch));
+    if (epoch->isFormer || (epoch->serves() && keeping_.contains(epoch->row.id)))
+      start(release(epoch));
     const bool servesRemains =
         epoch->serves() && epoch->row.find(epoch->path[epoch->position])->isNew;
     if (epoch->resyncs() || servesRemains) start(rebuild(epoch));
@@ -141,7 +142,7 @@ Task<> Groups::rebuild(ChainEpochPtr epoch) {
     if (pass.stuck == 0) break;
     co_await sleepIn(member_.reactor, *epoch, pause);
   }
-  // What remains takes only space, and fsck finds it.
+  // The next epoch goes on with what remains.
   (void)co_await removeUnneeded(*epoch);
   if (++epoch->workersResynced < member_.share.count) co_return;
   if (epoch->objectsDone > 0)
@@ -209,7 +210,7 @@ Task<> Groups::rebuildOne(ChainEpoch& epoch, ObjectId fragment, Pass& pass, Perm
 
 // ---- what is no longer needed ----
 
-Task<> Groups::leave(ChainEpochPtr epoch) {
+Task<> Groups::release(ChainEpochPtr epoch) {
   co_await awaitQuiet(*epoch);
   for (std::chrono::seconds pause{1}; !epoch->ended;
        pause = std::min(2 * pause, kReleaseRetryPauseMax)) {
@@ -220,14 +221,14 @@ Task<> Groups::leave(ChainEpochPtr epoch) {
   }
 }
 
-// All fragments of a former member. A member that has joined again with another fragment removes
-// the earlier ones, if another member serves those. EAGAIN: some sealed ones must stay for now.
+// All fragments of a former member, and the earlier ones of a member that has joined again with
+// another fragment. EAGAIN: some sealed ones must stay for now.
 Task<Status> Groups::removeUnneeded(ChainEpoch& epoch) {
   const LocalChange running(epoch);
   const auto isNeeded = [&](const ObjectId& fragment) {
     const auto number = fragmentOf(fragment);
     if (!number) return true;  // a corrupt mark
-    return !epoch.isFormer && (number == epoch.fragment || epoch.row.holderOf(*number) == nullptr);
+    return !epoch.isFormer && number == epoch.fragment;
   };
   Status status = Done{};
   for (const Mark mark : {Mark::kObject, Mark::kSealed, Mark::kOpen, Mark::kOwed}) {

@@ -1,6 +1,8 @@
 // The members of one parity group, each with its own store, on one reactor and without a network.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -144,7 +146,8 @@ class GroupFixture final : public PeerLinks {
   // The member restarts, so that it loads the changed record.
   void corruptIndex(uint32_t i, IndexChange change) {
     change.object = id(i);
-    REQUIRE(nodes[i]->index.changeAndWait({std::move(change)}).ok());
+    const Status changed = nodes[i]->index.changeAndWait({std::move(change)});
+    REQUIRE(changed.ok());
     nodes[i]->board.resignAll();
     runUntil([&] { return nodes[i]->groups.idle(); });
     const auto disk = nodes[i]->directory;
@@ -154,6 +157,24 @@ class GroupFixture final : public PeerLinks {
   }
   void corruptRecord(uint32_t i) {
     corruptIndex(i, {.kind = IndexChange::Kind::kKeys, .putKeys = {{indexKey(id(i)), "junk"}}});
+  }
+  void loseChecksums(uint32_t i) {
+    corruptIndex(i, {.kind = IndexChange::Kind::kClean,
+                     .record = {.version = 1, .sizeBytes = fragments[i].size()},
+                     .chunks = {{0, {}}}});
+  }
+  // As after a rebuild of the index, which may replay the open mark from the mark log.
+  void loseSeal(uint32_t i, bool isOpenAgain) {
+    ChainMarks marks(reactor_, nodes[i]->index);
+    std::vector<Mark> added, erased{Mark::kSealed};
+    if (isOpenAgain)
+      added.push_back(Mark::kOpen);
+    else
+      erased.push_back(Mark::kObject);
+    REQUIRE(wait(marks.change(kTestGroup, id(i), added, erased)).ok());
+    std::filesystem::last_write_time(
+        nodes[i]->store.pathOf(id(i)),
+        std::filesystem::file_time_type::clock::now() - std::chrono::hours(1));
   }
   void setState(std::initializer_list<uint32_t> members, MemberState state) {
     for (const uint32_t i : members) row.members[i].state = state;
@@ -279,13 +300,89 @@ TEST_CASE("damage to fragments is judged by block", "[oss][parity]") {
 TEST_CASE("a repair takes lost checksums from the table, and not for zeros", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();
-  f.corruptIndex(0, {.kind = IndexChange::Kind::kClean,
-                     .record = {.version = 1, .sizeBytes = kMiB},
-                     .chunks = {{0, {}}}});
+  f.loseChecksums(0);
   f.setState({1, 2}, MemberState::kOffline);
   REQUIRE_FALSE(f.readsRight(0, 0));
   CHECK(f.repair(0).ok());
   CHECK(f.readsRight(0, 0));
+}
+
+// Each fragment has lost its checksums, is down, or is intact.
+TEST_CASE("lost checksums never turn a fragment into zeros", "[oss][parity]") {
+  using Members = std::vector<uint32_t>;
+  const auto [lost, down] = GENERATE(table<Members, Members>({{{2}, {4, 5}},
+                                                              {{2, 4}, {}},
+                                                              {{2, 4}, {5}},
+                                                              {{4, 5}, {}},
+                                                              {{2, 4, 5}, {}},
+                                                              {{0, 1, 2, 3}, {4, 5}},
+                                                              {{0, 1, 2, 3, 4}, {}}}));
+  CAPTURE(lost, down);
+  GroupFixture f;
+  f.sealAll();
+  for (const uint32_t i : lost) f.loseChecksums(i);
+  const auto repairAll = [&] {
+    for (uint32_t i = 0; i < kSpareOst; ++i) {
+      (void)f.repair(i);
+      (void)f.wait(f.nodes[i]->groups.compare(kTestGroup, GroupFixture::id(i)));
+    }
+    for (uint32_t i = 0; i < kSpareOst; ++i) CHECK(f.hasRightFile(i));
+  };
+  for (const uint32_t i : down) f.setState({i}, MemberState::kOffline);
+  repairAll();
+  for (const uint32_t i : down) f.setState({i}, MemberState::kServing);
+  repairAll();
+  const bool hasLostAllWitnesses = lost == Members{2, 4, 5};
+  for (uint32_t i = 0; i < kGroupCode.data; ++i)
+    CHECK(f.readsRight(i, i) == (i != 2 || !hasLostAllWitnesses));
+}
+
+TEST_CASE("a fragment that has lost its seal is one of the last K", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  for (const uint32_t i : {1, 2})
+    REQUIRE(f.wait(f.nodes[i]->groups.destroy({}, GroupFixture::id(i), {})).ok());
+  f.loseSeal(0, /*isOpenAgain=*/GENERATE(false, true));
+  CHECK(f.wait(f.nodes[3]->groups.compare(kTestGroup, GroupFixture::id(3))).errnoOrZero() == EIO);
+  for (const uint32_t i : {0, 1, 2}) {
+    CHECK(f.repair(i).ok());
+    CHECK(f.readsRight(i, i));
+  }
+}
+
+TEST_CASE("members that have lost their marks do not prove an object gone", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  for (const uint32_t i : {1, 2, 3, 4, 5}) f.loseSeal(i, /*isOpenAgain=*/false);
+  f.row.members[0].ost = kSpareOst;
+  f.row.former = {0};
+  f.nextEpoch();
+  f.runUntil([&] { return f.releaseRequests >= 2 || f.nodes[0]->groups.idle(); });
+  CHECK(f.nodes[0]->store.hasFile(GroupFixture::id(0)));
+}
+
+TEST_CASE("an OST that joins again with another fragment offers the old one", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.corrupt(2, 1);
+  const auto rebuildOn = [&](uint32_t ost, uint8_t fragment) {
+    f.row.members[fragment] = {
+        .ost = ost, .state = MemberState::kSyncing, .isNew = true, .fragment = fragment};
+    f.nextEpoch();
+    f.runUntil([&] { return !f.nodes[ost]->board.reports().empty(); });
+    f.row.members[fragment] = {
+        .ost = ost, .state = MemberState::kServing, .complete = true, .fragment = fragment};
+    f.nextEpoch();
+  };
+  f.row.members[1] = {.ost = 1, .state = MemberState::kOffline, .fragment = 1};
+  rebuildOn(kSpareOst, 0);
+  REQUIRE_FALSE(f.readsRight(kSpareOst, 0));
+  rebuildOn(0, 1);
+  CHECK(f.readsRight(0, 1));
+  f.nodes[kSpareOst]->groups.tick();
+  f.runUntil([&] { return f.nodes[0]->groups.idle(); });
+  CHECK(f.readsRight(kSpareOst, 0));
+  CHECK_FALSE(f.nodes[0]->store.hasFile(GroupFixture::id(0)));
 }
 
 TEST_CASE("a block that contradicts the table fails until it is decoded", "[oss][parity]") {
