@@ -75,4 +75,10 @@ bool ChecksumTable::isHole(uint32_t fragment, uint64_t block) const {
   return std::ranges::count(at(block), kNoDataChecksum) == code_.data;
 }
 
+bool ChecksumTable::contradicts(uint32_t fragment, uint64_t block, uint64_t checksum) const {
+  if (fragment >= code_.data)
+    return checksum == kNoDataChecksum && isKnown(block) && !isHole(fragment, block);
+  return at(block)[fragment] != kUnknownChecksum && at(block)[fragment] != checksum;
+}
+
 }  // namespace trainfs::oss

@@ -41,6 +41,9 @@ class ChecksumTable {
   bool isKnown(uint64_t block) const;
   // That block of the fragment is known to be zeros.
   bool isHole(uint32_t fragment, uint64_t block) const;
+  // The table has no checksums of parity. But zeros in a row with data are almost surely a lost
+  // write.
+  bool contradicts(uint32_t fragment, uint64_t block, uint64_t checksum) const;
 
  private:
   ParityCode code_;

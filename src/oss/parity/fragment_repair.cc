@@ -198,11 +198,9 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::differingBlocks() {
   if (isData()) {
     const auto own = co_await member_.store.contentChecksums(fragment_, segment);
     if (!own || own->empty()) co_return Errno(EAGAIN);
-    for (uint64_t block = segment.first; block < segment.end; ++block) {
-      const uint64_t expected = table_->at(block)[epoch_.fragment];
-      if (expected != kUnknownChecksum && expected != (*own)[block - segment.first])
+    for (uint64_t block = segment.first; block < segment.end; ++block)
+      if (table_->contradicts(epoch_.fragment, block, (*own)[block - segment.first]))
         blocks.push_back(block);
-    }
     co_return blocks;
   }
   const auto words = table_->words();
@@ -235,7 +233,12 @@ Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
     if ((*own)[block - segment.first] != kNoDataChecksum || !table_->isHole(epoch_.fragment, block))
       candidates.push_back(block);
   if (candidates.empty()) co_return Done{};
-  std::swap(candidates.front(), candidates[std::random_device()() % candidates.size()]);
+  const auto suspect = std::ranges::find_if(candidates, [&](uint64_t block) {
+    return table_->contradicts(epoch_.fragment, block, (*own)[block - segment.first]);
+  });
+  std::swap(candidates.front(), suspect != candidates.end()
+                                    ? *suspect
+                                    : candidates[std::random_device()() % candidates.size()]);
   std::vector<std::byte> decoded(kBlockBytes);
   for (const uint64_t block : candidates) {
     if (auto status = mayContinue(); !status) co_return status;
@@ -339,14 +342,13 @@ Task<Status> FragmentRepair::restore(uint64_t block, std::span<const std::byte> 
 // gets one that fails. The bytes stay, because further tables may yet confirm them.
 Task<Status> FragmentRepair::failIfContradicted(uint64_t block) {
   if (!isData()) co_return Done{};
-  const uint64_t expected = table_->at(block)[epoch_.fragment];
   std::vector<std::byte> data(kBlockBytes);
   const FileRange bytes{block * kBlockBytes, kBlockBytes};
   const auto slice =
       co_await member_.store.read(fragment_, bytes, data, ObjectStore::Reading::kVerified);
   if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
-  if (!slice || slice->data.size() != kBlockBytes || expected == kUnknownChecksum ||
-      expected == parity::contentChecksum(data.data()))
+  if (!slice || slice->data.size() != kBlockBytes ||
+      !table_->contradicts(epoch_.fragment, block, parity::contentChecksum(data.data())))
     co_return Done{};
   co_return co_await overwrite(block, data, kUnknownChecksum);
 }

@@ -237,9 +237,7 @@ Task<BlockMask> FragmentSources::copy(Holders same, const ChecksumTable& table, 
     for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
       const std::byte* block = blocks.at(i);
       if (!hasBlock(wanted & ~copied, i) || block == nullptr) continue;
-      const uint64_t expected =
-          epoch_.fragment < code_.data ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
-      if (expected != kUnknownChecksum && expected != parity::contentChecksum(block)) continue;
+      if (table.contradicts(epoch_.fragment, first + i, parity::contentChecksum(block))) continue;
       std::memcpy(&window[i * kBlockBytes], block, kBlockBytes);
       copied |= 1U << i;
     }

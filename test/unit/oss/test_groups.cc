@@ -1,205 +1,14 @@
-// The members of one parity group, each with its own store, on one reactor and without a network.
+// What the members of a parity group do in single cases.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
-#include <chrono>
-#include <cstring>
 #include <filesystem>
-#include <fstream>
-#include <initializer_list>
-#include <iterator>
-#include <map>
-#include <memory>
-#include <optional>
-#include <string>
 #include <vector>
 
+#include "group_fixture.h"
 #include "oss/parity/checksum_table.h"
-#include "oss/parity/groups.h"
-#include "oss/store/index/index_keys.h"
-#include "parity/coder.h"
-#include "store_fixture.h"
-#include "trainfs/protocol/fragments.h"
 
-namespace trainfs::oss {
-namespace {
-
-constexpr ParityCode kGroupCode{.data = 4, .parity = 2};
-constexpr ChainId kTestGroup = parityGroup(kGroupCode, 1);
-constexpr uint32_t kSpareOst = 6;
-
-// One row. The second half of each unit is zeros.
-std::vector<Bytes> encodedFragments() {
-  const auto shape = FragmentShape::ofObject(kGroupCode, 1);
-  std::mt19937_64 random(1);
-  std::vector<Bytes> fragments;
-  std::vector<const std::byte*> sources;
-  std::vector<std::byte*> targets;
-  for (uint32_t i = 0; i < kGroupCode.fragments(); ++i) {
-    fragments.push_back(randomBytes(random, i < kGroupCode.data ? kMiB / 2 : 0));
-    fragments[i].resize(shape.lengthBytes(i));
-    if (i < kGroupCode.data)
-      sources.push_back(fragments[i].data());
-    else
-      targets.push_back(fragments[i].data());
-  }
-  parity::Coder::encoder(kGroupCode).run(sources, targets, kMiB);
-  for (uint64_t block = 0; block < shape.blocks(); ++block) {
-    for (size_t i = 0; i < sources.size(); ++i) {
-      const uint64_t checksum = parity::contentChecksum(sources[i] + (block * kBlockBytes));
-      for (std::byte* target : targets)
-        std::memcpy(target + shape.tableOffset(block) + (i * sizeof checksum), &checksum,
-                    sizeof checksum);
-    }
-  }
-  return fragments;
-}
-
-class GroupFixture final : public PeerLinks {
- public:
-  struct Node {
-    explicit Node(GroupFixture& fixture,
-                  std::shared_ptr<test::TempDir> disk = std::make_shared<test::TempDir>())
-        : directory(std::move(disk)),
-          index(*directory / "index", *directory / "note"),
-          store(fixture.reactor_, index, directory->path(), "test-OST"),
-          groups({.reactor = fixture.reactor_,
-                  .store = store,
-                  .index = index,
-                  .board = board,
-                  .lease = fixture.lease_,
-                  .links = fixture,
-                  .space = []() -> Result<Space> { return Errno(EIO); },
-                  .name = "test-OST"}) {}
-    std::shared_ptr<test::TempDir> directory;
-    ObjectIndex index;
-    ObjectStore store;
-    ChainBoard board;
-    Groups groups;
-  };
-
-  GroupFixture() {
-    lease_.begin(Lease::Instant::max());
-    for (uint32_t i = 0; i <= kSpareOst; ++i) nodes.push_back(std::make_unique<Node>(*this));
-    for (uint8_t i = 0; i < kSpareOst; ++i)
-      row.members.push_back(
-          {.ost = i, .state = MemberState::kServing, .complete = true, .fragment = i});
-    nextEpoch();
-    for (uint32_t i = 0; i < kSpareOst; ++i) REQUIRE(write(i) == 0);
-  }
-  GroupFixture(const GroupFixture&) = delete;
-  GroupFixture& operator=(const GroupFixture&) = delete;
-  ~GroupFixture() {
-    for (const auto& node : nodes) node->board.resignAll();
-    runUntil([&] {
-      return std::ranges::all_of(nodes, [](const auto& node) { return node->groups.idle(); });
-    });
-  }
-
-  Task<PeerReply> call(const PeerAddress&, const PeerRequest& request,
-                       const std::atomic<bool>&) override {
-    if ((request.flags & kPeerReleases) != 0) ++releaseRequests;
-    return nodes[request.ost]->groups.serve(request);
-  }
-  void cancelEnded() override {}
-
-  void nextEpoch() {
-    ++row.epoch;
-    std::map<uint32_t, PeerAddress> peers;
-    for (uint32_t i = 0; i < nodes.size(); ++i) peers[i] = {.host = "unused", .ports = {1}};
-    for (uint32_t i = 0; i < nodes.size(); ++i) nodes[i]->board.apply(i, {row}, peers);
-    for (const auto& node : nodes) node->groups.refresh();
-  }
-  void runUntil(const std::function<bool()>& done) { reactor_.runUntil(done); }
-  template <typename T>
-  T wait(Task<T> task) {
-    std::optional<T> result;
-    spawn(std::move(task), [&](T value) { result.emplace(std::move(value)); });
-    runUntil([&] { return result.has_value(); });
-    return std::move(*result);
-  }
-
-  static ObjectId id(uint32_t fragment) { return fragmentId(objectNumber(7), fragment); }
-  int write(uint32_t i) {
-    const auto sums = sumsOf(0, fragments[i]);
-    return wait(nodes[i]->groups.write(kTestGroup, id(i), 0, fragments[i], sums.data(),
-                                       lease_.admission()))
-        .errnoOrZero();
-  }
-  int seal(uint32_t i, uint32_t epoch) {
-    const ChainRef ref{.chain = kTestGroup, .epoch = epoch};
-    return wait(nodes[i]->groups.seal(ref, id(i), lease_.admission())).errnoOrZero();
-  }
-  void sealAll() {
-    for (uint32_t i = 0; i < kSpareOst; ++i) REQUIRE(seal(i, row.epoch) == 0);
-  }
-  bool readsRight(uint32_t ost, uint32_t fragment) {
-    const FileRange range{0, fragments[fragment].size()};
-    Bytes room(ObjectStore::roomFor(range));
-    const auto slice = wait(nodes[ost]->groups.read(kTestGroup, id(fragment), range, room,
-                                                    ObjectStore::Reading::kVerified));
-    return slice && std::ranges::equal(slice->data, fragments[fragment]);
-  }
-  void corrupt(uint32_t i, uint64_t block) {
-    flipByte(nodes[i]->store.pathOf(id(i)), static_cast<off_t>(block * kBlockBytes));
-  }
-  // The member restarts, so that it loads the changed record.
-  void corruptIndex(uint32_t i, IndexChange change) {
-    change.object = id(i);
-    const Status changed = nodes[i]->index.changeAndWait({std::move(change)});
-    REQUIRE(changed.ok());
-    nodes[i]->board.resignAll();
-    runUntil([&] { return nodes[i]->groups.idle(); });
-    const auto disk = nodes[i]->directory;
-    nodes[i].reset();
-    nodes[i] = std::make_unique<Node>(*this, disk);
-    nextEpoch();
-  }
-  void corruptRecord(uint32_t i) {
-    corruptIndex(i, {.kind = IndexChange::Kind::kKeys, .putKeys = {{indexKey(id(i)), "junk"}}});
-  }
-  void loseChecksums(uint32_t i) {
-    corruptIndex(i, {.kind = IndexChange::Kind::kClean,
-                     .record = {.version = 1, .sizeBytes = fragments[i].size()},
-                     .chunks = {{0, {}}}});
-  }
-  // As after a rebuild of the index, which may replay the open mark from the mark log.
-  void loseSeal(uint32_t i, bool isOpenAgain) {
-    ChainMarks marks(reactor_, nodes[i]->index);
-    std::vector<Mark> added, erased{Mark::kSealed};
-    if (isOpenAgain)
-      added.push_back(Mark::kOpen);
-    else
-      erased.push_back(Mark::kObject);
-    REQUIRE(wait(marks.change(kTestGroup, id(i), added, erased)).ok());
-    std::filesystem::last_write_time(
-        nodes[i]->store.pathOf(id(i)),
-        std::filesystem::file_time_type::clock::now() - std::chrono::hours(1));
-  }
-  void setState(std::initializer_list<uint32_t> members, MemberState state) {
-    for (const uint32_t i : members) row.members[i].state = state;
-    nextEpoch();
-  }
-  void destroy(uint32_t i) { REQUIRE(wait(nodes[i]->store.destroy(id(i))).ok()); }
-  bool hasRightFile(uint32_t i) const {
-    std::ifstream file(nodes[i]->store.pathOf(id(i)), std::ios::binary);
-    const std::string bytes(std::istreambuf_iterator<char>(file), {});
-    return std::ranges::equal(std::as_bytes(std::span(bytes)), fragments[i]);
-  }
-  Result<bool> repair(uint32_t i) {
-    return wait(nodes[i]->groups.repair(kTestGroup, id(i), {BlockRange{}}));
-  }
-
- private:
-  Reactor reactor_;
-  Lease lease_;
-
- public:
-  const std::vector<Bytes> fragments = encodedFragments();
-  ChainRow row{.id = kTestGroup, .verifier = 5};
-  uint32_t releaseRequests = 0;
-  std::vector<std::unique_ptr<Node>> nodes;
-};
+namespace trainfs::oss::groups_test {
 
 TEST_CASE("only a sealed fragment is read, and only an unsealed one written", "[oss][parity]") {
   GroupFixture f;
@@ -324,7 +133,7 @@ TEST_CASE("lost checksums never turn a fragment into zeros", "[oss][parity]") {
   const auto repairAll = [&] {
     for (uint32_t i = 0; i < kSpareOst; ++i) {
       (void)f.repair(i);
-      (void)f.wait(f.nodes[i]->groups.compare(kTestGroup, GroupFixture::id(i)));
+      (void)f.compare(i);
     }
     for (uint32_t i = 0; i < kSpareOst; ++i) CHECK(f.hasRightFile(i));
   };
@@ -343,7 +152,7 @@ TEST_CASE("a fragment that has lost its seal is one of the last K", "[oss][parit
   for (const uint32_t i : {1, 2})
     REQUIRE(f.wait(f.nodes[i]->groups.destroy({}, GroupFixture::id(i), {})).ok());
   f.loseSeal(0, /*isOpenAgain=*/GENERATE(false, true));
-  CHECK(f.wait(f.nodes[3]->groups.compare(kTestGroup, GroupFixture::id(3))).errnoOrZero() == EIO);
+  CHECK(f.compare(3).errnoOrZero() == EIO);
   for (const uint32_t i : {0, 1, 2}) {
     CHECK(f.repair(i).ok());
     CHECK(f.readsRight(i, i));
@@ -461,9 +270,7 @@ TEST_CASE("a new member that serves rebuilds what it lacks", "[oss][parity]") {
 
 TEST_CASE("a scrub reports an object with too few fragments", "[oss][parity]") {
   GroupFixture f;
-  const auto compare = [&] {
-    return f.wait(f.nodes[0]->groups.compare(kTestGroup, GroupFixture::id(0))).errnoOrZero();
-  };
+  const auto compare = [&] { return f.compare(0).errnoOrZero(); };
   REQUIRE(f.seal(0, f.row.epoch) == 0);
   CHECK(compare() == EAGAIN);
   f.sealAll();
@@ -483,7 +290,7 @@ TEST_CASE("a scrub repairs wrong parity that matches its own checksums", "[oss][
   REQUIRE(written.ok());
   f.sealAll();
   REQUIRE_FALSE(f.readsRight(4, 4));
-  CHECK(f.wait(f.nodes[4]->groups.compare(kTestGroup, GroupFixture::id(4))).ok());
+  CHECK(f.compare(4).ok());
   CHECK(f.readsRight(4, 4));
 }
 
@@ -502,5 +309,4 @@ TEST_CASE("the data fragments decide between tables that differ", "[oss][parity]
   CHECK(ChecksumTable::merge(std::vector{right}, tableOf({9, 2, 3, 4})).at(0)[0] == 1);
 }
 
-}  // namespace
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::groups_test
