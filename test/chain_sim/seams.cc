@@ -11,6 +11,7 @@
 
 #include "base/file_extents.h"
 #include "chain_sim/server.h"
+#include "oss/disk/set_aside.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::chain_sim {
@@ -267,6 +268,14 @@ bool isCached(int file, FileRange range) {
 
 Eviction evictFromCache(int /*file*/, uint64_t /*sizeBytes*/) {
   return Eviction::kUncertain;
+}
+
+// Nothing reads such a file again, so the simulated disk does not keep it.
+int setAside(const std::string& /*target*/, const std::vector<std::string>& files,
+             std::chrono::sys_seconds /*now*/) {
+  chain_sim::Server& server = chain_sim::Server::current();
+  server.world.trace("OST %u sets %zu objects aside", server.node.ost, files.size());
+  return 0;
 }
 
 // `note` says how the last run has ended.

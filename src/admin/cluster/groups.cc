@@ -81,7 +81,15 @@ bool mayLackObjects(const ClusterStatus& status, const ChainRow& row) {
   const auto hasLostDisk = [&status](uint32_t ost) { return hasEverLostDisk(status, ost); };
   const auto disks = std::ranges::count_if(row.members, hasLostDisk, &ChainMember::ost) +
                      std::ranges::count_if(row.former, hasLostDisk);
-  if (!row.isGroup()) return std::cmp_greater_equal(disks, row.copies());
+  if (!row.isGroup()) {
+    // `tfs ost found` leaves no record of the loss, and a force leaves none in the row.
+    const auto reportsObjects = [&status](const ChainMember& member) {
+      const auto* ost = findOst(status, member.ost);
+      return ost != nullptr && ost->scrub.corrupt != 0;
+    };
+    return disks != 0 || row.former.size() + 1 >= row.copies() ||
+           std::ranges::any_of(row.members, reportsObjects);
+  }
   const auto reportsFragments = [&status](const ChainMember& member) {
     const auto* ost = findOst(status, member.ost);
     return ost != nullptr && mayHaveCorruptFragments(*ost);

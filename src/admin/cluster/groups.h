@@ -27,8 +27,9 @@ bool servesRemains(const ChainRow& row);
 // Whether the scrub of that OST has reported fragments, or more objects than it lists.
 bool mayHaveCorruptFragments(const TargetStatus& ost);
 
-// Whether single objects may be gone although the row looks healthy: more of its present and former
-// members have lost a disk than it can bear at once, or the scrub of a group's member says so.
+// Whether single objects may be gone although the row looks healthy, or a member's scrub says so.
+// A group: more of its present and former members have lost a disk than it can bear at once.
+// A chain: one of them has, or the chain may have been rebuilt from a single member.
 bool mayLackObjects(const ClusterStatus& status, const ChainRow& row);
 
 // What declaring `osts` lost would do to a chain or group that has one of them.

@@ -45,6 +45,9 @@ class ReplicationDiagnosis : public ChainDiagnosis {
 void ReplicationDiagnosis::checkOutages() {
   if (any(ChainHealth::kUnavailable)) {
     std::string remedy = "start the OSTs that are down; for details: tfs chain list " + source_;
+    const auto isDeclaredLost = [&](const TargetStatus& ost) { return isLost(status_, ost); };
+    if (summary_.needForce != 0 && std::ranges::any_of(status_.osts, isDeclaredLost))
+      remedy += "; if a lost disk still works, first: tfs ost found OST " + source_;
     if (summary_.needForce != 0)
       remedy += fmt::format(
           "; {} chains have no copy that is known to be complete, and wait until you accept "

@@ -232,10 +232,19 @@ bool ChainMarks::hasServed(ChainId chain, uint64_t chainVerifier) {
   return reader_.get(servedKey(chain, index_.verifier(), chainVerifier)).ok();
 }
 
-bool ChainMarks::hasServedEarlier(ChainId chain, uint64_t chainVerifier) {
+std::optional<bool> ChainMarks::isServedVerifier(ChainId chain, uint64_t chainVerifier) {
   const std::string prefix = markKey(Mark::kServed, chain);
   const auto keys = reader_.keys(prefix, prefix, 2);
-  return keys && keys->size() == 1 && !keys->front().ends_with(Writer().put(chainVerifier).take());
+  if (!keys || keys->size() != 1) return std::nullopt;
+  return keys->front().ends_with(Writer().put(chainVerifier).take());
+}
+
+bool ChainMarks::hasServedUnder(ChainId chain, uint64_t chainVerifier) {
+  return isServedVerifier(chain, chainVerifier).value_or(false);
+}
+
+bool ChainMarks::hasServedEarlier(ChainId chain, uint64_t chainVerifier) {
+  return !isServedVerifier(chain, chainVerifier).value_or(true);
 }
 
 Task<Status> ChainMarks::change(ChainId chain, ObjectId object, std::vector<Mark> added,

@@ -64,6 +64,8 @@ class ChainMarks {
   Task<Status> noteServed(ChainId chain, uint64_t chainVerifier);
   // Whether both verifiers are still those that were recorded.
   bool hasServed(ChainId chain, uint64_t chainVerifier);
+  // Whether that verifier of the chain was recorded, with any verifier of the OST.
+  bool hasServedUnder(ChainId chain, uint64_t chainVerifier);
   // Whether another verifier of the chain was recorded.
   bool hasServedEarlier(ChainId chain, uint64_t chainVerifier);
 
@@ -87,6 +89,8 @@ class ChainMarks {
 
  private:
   Task<Status> commit(IndexChange change);
+  // Nothing: no verifier is recorded, or the index is unreadable.
+  std::optional<bool> isServedVerifier(ChainId chain, uint64_t chainVerifier);
 
   Reactor& reactor_;
   ObjectIndex& index_;

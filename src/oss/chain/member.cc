@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/status_of.h"
+#include "oss/disk/set_aside.h"
 #include "striping/rebuild_space.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -374,7 +375,7 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
     case PeerOp::kClone:
       co_return co_await clone(epoch, request, reply);
     case PeerOp::kDestroy:
-      if ((request.flags & kPeerReconciles) != 0) co_return co_await store.discard(object);
+      if ((request.flags & kPeerReconciles) != 0) co_return co_await discard(epoch, object);
       co_return co_await store.destroy(object);
     default:
       co_return co_await putCorrupt(request, admission);
@@ -421,6 +422,39 @@ Task<Status> Member::clone(ChainEpoch& epoch, const PeerRequest& request, PeerRe
   if (!cloned) co_return cloned.error();
   reply.value = cloned->digest;
   reply.sizeBytes = cloned->nextBytes;
+  co_return Done{};
+}
+
+// A forced head may lack an object that was never removed. A force changes the chain's verifier and
+// makes all other members new.
+Task<Status> Member::discard(const ChainEpoch& epoch, ObjectId object) {
+  if (epoch.row.find(epoch.path[epoch.position])->isNew &&
+      marks.hasServedEarlier(epoch.row.id, epoch.row.verifier))
+    if (auto status = co_await setAside(epoch, std::vector(1, object)); !status) co_return status;
+  co_return co_await store.discard(object);
+}
+
+Task<Status> Member::setAside(const ChainEpoch& epoch, std::vector<ObjectId> objects) {
+  std::erase_if(objects, [&](const ObjectId& object) { return !store.hasFile(object); });
+  if (objects.empty()) co_return Done{};
+  std::vector<std::string> files;
+  files.reserve(objects.size());
+  for (const ObjectId& object : objects) files.push_back(store.pathOf(object));
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  auto linking = store.disk().call([&] { return oss::setAside(directory, files, now); });
+  if (const int error = co_await linking; error != 0) {
+    spdlog::error("{}: chain {}: cannot link replicas into {}{}: {}; they stay where they are",
+                  name, chainName(epoch.row.id), directory, kSetAsideDirectory,
+                  std::strerror(error));
+    co_return Errno(error);
+  }
+  if (std::exchange(setAsideIn_[epoch.row.id], epoch.row.epoch) != epoch.row.epoch)
+    spdlog::warn(
+        "{}: chain {}: setting aside object {}, and perhaps others, in {}{} for {} days, because "
+        "the members do not have the same data; that is expected if its file was removed or "
+        "changed; after `tfs chain force`, or if `tfs fsck` reports the object, save that copy",
+        name, chainName(epoch.row.id), objectIdHex(objects.front()), directory, kSetAsideDirectory,
+        kSetAsideFor.count());
   co_return Done{};
 }
 

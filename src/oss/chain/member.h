@@ -48,6 +48,7 @@ struct MemberContext {
   ChainLimits limits;
   // For an OST that lacks space. True: an MDT may free some by purging its trash. May be null.
   std::function<bool()> awaitsTrash = {};
+  std::string directory;  // of the OST
 };
 
 // Counts as a running local change of the epoch, so that the next epoch waits for it. Check
@@ -100,6 +101,10 @@ class Member : public MemberContext {
   Task<Result<uint64_t>> repair(ChainEpoch& epoch, ObjectId object, FileRange range);
   // Answers a kFetch with kPeerOfFormer.
   Task<PeerReply> fetchAsFormer(PeerRequest request);
+  // Answers a kDigest, in any role.
+  Task<Status> digest(ObjectId object, PeerReply& reply);
+  // Keeps the files of replicas that are about to be destroyed for some days, and logs where.
+  Task<Status> setAside(const ChainEpoch& epoch, std::vector<ObjectId> objects);
   // The replica cannot be used. Returns ESTALE if this OST leaves the chain to be resynced, and
   // `error` if it is the only serving member. That member returns ESTALE too if it has made a
   // replica with a corrupt record usable for the next epoch.
@@ -154,13 +159,13 @@ class Member : public MemberContext {
   Task<Status> writeForRebuild(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<> awaitSpaceForResync(const ChainEpoch& epoch, uint64_t bytes);
   Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
+  Task<Status> discard(const ChainEpoch& epoch, ObjectId object);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> settle(ChainEpoch& epoch, ObjectId object, std::chrono::milliseconds mayWait);
   Task<Status> sync(ObjectId object, ObjectStore::Urgency urgency, PeerReply& reply);
   Task<Status> inspect(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> checksums(const PeerRequest& request, PeerReply& reply);
-  Task<Status> digest(ObjectId object, PeerReply& reply);
   Task<Status> fetch(ObjectId object, uint64_t block, PeerReply& reply);
   Status list(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<PeerReply> applyCursor(ChainEpoch& epoch, const PeerRequest& request);
@@ -173,6 +178,7 @@ class Member : public MemberContext {
   // The epoch in which this OST has marked a replica with a size conflict open, and resigned.
   std::map<ObjectId, uint32_t> awaitingResync_;
   std::set<ChainId> comparedChains_;
+  std::map<ChainId, uint32_t> setAsideIn_;  // the last epoch in which that was logged
   uint32_t tasks_ = 0;
   uint64_t roomBytes_ = 0, writtenSinceRoom_ = 0;
   uint64_t reserveGapBytes_ = 0;  // between the two reserves

@@ -123,10 +123,15 @@ class Replicas {
   Task<Status> eraseCursors(ChainEpoch& epoch);
   Task<> eraseMarks(ChainEpoch& epoch, Mark mark);
   Task<Status> erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after);
-  Task<Result<ChainMarks::Page>> listDamaged(ChainEpoch& epoch, ObjectId after);
+  struct MemberMarks;
+  Task<Result<MemberMarks>> listOnMembers(ChainEpoch& epoch, Mark mark, ObjectId after);
+  Task<Result<bool>> equalsMembers(ChainEpoch& epoch, ObjectId object);
+  Task<Status> releasePage(ChainEpoch& epoch, std::optional<ObjectId>& after, bool& keepsSome);
+  Task<> eraseServedMark(ChainEpoch& epoch);
   Task<Status> deleteReplicas(ChainEpoch& epoch);
   Result<bool> isInUse(const ObjectId& object);
-  Task<Status> destroyReplicas(ChainEpoch& epoch, std::vector<ObjectId> objects);
+  enum class Disposal : uint8_t { kDelete, kSetAside };
+  Task<Status> destroyReplicas(ChainEpoch& epoch, std::vector<ObjectId> objects, Disposal disposal);
   Task<> destroyReplica(ObjectId object, Status& status, Permits& parallel);
   Task<> checkChains();
   Task<bool> checkDamaged(ChainEpoch& epoch);

@@ -7,8 +7,8 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -35,6 +35,20 @@ constexpr uint32_t kUnrepairedBlocksMax = 64;
 // After a check that leaves damage, the next one waits this many times as long as it took.
 constexpr int kCheckPauseFactor = 4;
 
+// Of two pages. Nothing stands for the end of all objects.
+std::optional<ObjectId> earlierEnd(std::optional<ObjectId> one, std::optional<ObjectId> other) {
+  if (one && other) return std::min(*one, *other);
+  return one ? one : other;
+}
+
+std::vector<PeerQueries::Call> callsToServing(const ChainEpoch& epoch, const PeerRequest& request) {
+  std::vector<PeerQueries::Call> calls;
+  calls.reserve(epoch.serving);
+  for (size_t position = 0; position < epoch.serving; ++position)
+    calls.push_back({.ost = epoch.path[position], .request = request});
+  return calls;
+}
+
 }  // namespace
 
 // ---- marks ----
@@ -47,7 +61,6 @@ Task<> Replicas::cleanUp(ChainEpochPtr epoch) {
     co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
   co_await eraseMarks(*epoch, Mark::kOwed);
   if (!epoch->isFormer) co_return;
-  co_await eraseMarks(*epoch, Mark::kServed);
   for (std::chrono::seconds pause{1}; !epoch->ended;
        pause = std::min(2 * pause, kReleaseRetryPauseMax)) {
     const Status deleted = co_await deleteReplicas(*epoch);
@@ -56,6 +69,7 @@ Task<> Replicas::cleanUp(ChainEpochPtr epoch) {
     if (epoch->ended) break;
     if (deleted) {
       keeping_.erase(epoch->row.id);
+      co_await eraseServedMark(*epoch);
       break;
     }
     if (keeping_.try_emplace(epoch->row.id, false).second)
@@ -97,66 +111,114 @@ Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<Obj
 
 // ---- a former member ----
 
-// The next objects that are damaged on some member. In a chain that lacks copies, the only member
-// that knows of the damage may be absent.
-Task<Result<ChainMarks::Page>> Replicas::listDamaged(ChainEpoch& epoch, ObjectId after) {
+// One page of the marks of all serving members.
+struct Replicas::MemberMarks {
+  std::map<ObjectId, uint32_t> members;  // how many have the mark
+  std::optional<ObjectId> last;          // the counts are complete up to here; none: to the end
+
+  uint32_t count(const ObjectId& object) const {
+    const auto found = members.find(object);
+    return found == members.end() ? 0 : found->second;
+  }
+};
+
+// In a chain that lacks copies, the only member that knows of some damage may be absent.
+Task<Result<Replicas::MemberMarks>> Replicas::listOnMembers(ChainEpoch& epoch, Mark mark,
+                                                            ObjectId after) {
   if (!epoch.row.isRedundant()) co_return Errno(EAGAIN);
-  const std::array<uint64_t, 3> words{static_cast<uint64_t>(Mark::kOwed), member_.share.number,
-                                      member_.share.count};
-  std::vector<PeerQueries::Call> calls;
-  calls.reserve(epoch.serving);
-  for (size_t position = 0; position < epoch.serving; ++position)
-    calls.push_back(
-        {.ost = epoch.path[position],
-         .request = {
-             .op = PeerOp::kList, .flags = kPeerReleases, .object = after, .words = words}});
-  const auto replies = co_await member_.queries.askAll(epoch, std::move(calls));
-  std::set<ObjectId> objects;
-  std::optional<ObjectId> last;
+  const bool ofDamage = mark == Mark::kDamaged;
+  const std::array<uint64_t, 3> words{static_cast<uint64_t>(ofDamage ? Mark::kOwed : mark),
+                                      member_.share.number, member_.share.count};
+  const PeerRequest request{.op = PeerOp::kList,
+                            .flags = ofDamage ? kPeerReleases : uint8_t{0},
+                            .object = after,
+                            .words = words};
+  const auto replies = co_await member_.queries.askAll(epoch, callsToServing(epoch, request));
+  MemberMarks marks;
   for (const PeerReply& reply : replies) {
     if (reply.error != 0) co_return Errno(EAGAIN);
-    if (!reply.isDamaged()) continue;  // an older OSS, which records no damage
+    if (ofDamage && !reply.isDamaged()) continue;  // an older OSS, which records no damage
     const ChainMarks::Page page = pageOfReply(reply);
     if (page.last && *page.last <= after) co_return Errno(EAGAIN);
-    objects.insert(page.objects.begin(), page.objects.end());
-    if (page.last) last = std::min(*page.last, last.value_or(*page.last));
+    for (const ObjectId& object : page.objects) ++marks.members[object];
+    marks.last = earlierEnd(marks.last, page.last);
   }
-  co_return ChainMarks::Page{
-      .objects = {objects.begin(), last ? objects.upper_bound(*last) : objects.end()},
-      .last = last};
+  co_return marks;
 }
 
-// EAGAIN: some replicas must stay for now.
-Task<Status> Replicas::deleteReplicas(ChainEpoch& epoch) {
+// False also if this OST cannot load its own replica.
+Task<Result<bool>> Replicas::equalsMembers(ChainEpoch& epoch, ObjectId object) {
+  PeerReply own;
+  if (!co_await member_.digest(object, own)) co_return false;
+  const PeerRequest request{.op = PeerOp::kDigest, .object = object};
+  const auto replies = co_await member_.queries.askAll(epoch, callsToServing(epoch, request));
+  if (std::ranges::any_of(replies, &PeerReply::error)) co_return Errno(EAGAIN);
+  co_return std::ranges::all_of(replies,
+                                [&](const PeerReply& reply) { return reply.value == own.value; });
+}
+
+// Only a copy on every serving member allows a deletion. An object that they lack has usually been
+// removed, but they may have lost it. Under another chain verifier, their copy may also be older
+// than this one, or have been created again by a write: the chain may have been forced.
+Task<Status> Replicas::releasePage(ChainEpoch& epoch, std::optional<ObjectId>& after,
+                                   bool& keepsSome) {
   const ChainId chain = epoch.row.id;
-  Status status = Done{};
-  for (std::optional<ObjectId> after = ObjectId{}; after;) {
-    auto own = member_.marks.list(Mark::kObject, chain, *after, member_.share);
-    if (!own) co_return own.error();
-    const ObjectId from = std::exchange(after, own->last).value_or(ObjectId{});
-    if (own->objects.empty()) continue;
-    const auto damaged = co_await listDamaged(epoch, from);
-    if (!damaged) co_return damaged.error();
-    if (damaged->last) after = std::min(*damaged->last, after.value_or(*damaged->last));
-    std::vector<ObjectId> released;
-    for (const ObjectId& object : own->objects) {
-      if (after && object > *after) break;
-      if (!std::ranges::binary_search(damaged->objects, object)) {
-        released.push_back(object);
-        continue;
-      }
-      status = Errno(EAGAIN);
+  const ObjectId from = after.value_or(ObjectId{});
+  const auto own = member_.marks.list(Mark::kObject, chain, from, member_.share);
+  if (!own) co_return own.error();
+  after = own->last;
+  if (own->objects.empty()) co_return Done{};
+  const auto damaged = co_await listOnMembers(epoch, Mark::kDamaged, from);
+  if (!damaged) co_return damaged.error();
+  const auto present = co_await listOnMembers(epoch, Mark::kObject, from);
+  if (!present) co_return present.error();
+  after = earlierEnd(after, earlierEnd(damaged->last, present->last));
+  const bool mayBeForced = !member_.marks.hasServedUnder(chain, epoch.row.verifier);
+  std::vector<ObjectId> confirmed, unconfirmed;
+  for (const ObjectId& object : own->objects) {
+    if (after && object > *after) break;
+    if (epoch.ended) co_return Errno(ESTALE);
+    if (damaged->count(object) != 0) {
+      keepsSome = true;
       if (!std::exchange(keeping_[chain], true))
         spdlog::warn(
             "{}: chain {}: keeping object {}, and perhaps others, because the members cannot read "
             "all of it; do not erase this OST until `tfs scrub start --wait` and `tfs fsck` "
             "succeed",
             member_.name, chainName(chain), objectIdHex(object));
+      continue;
     }
-    if (auto destroyed = co_await destroyReplicas(epoch, std::move(released)); !destroyed)
-      co_return destroyed;
+    Result<bool> isConfirmed = present->count(object) == epoch.serving;
+    if (*isConfirmed && mayBeForced) isConfirmed = co_await equalsMembers(epoch, object);
+    if (isConfirmed)
+      (*isConfirmed ? confirmed : unconfirmed).push_back(object);
+    else
+      keepsSome = true;
   }
-  co_return status;
+  // This comes first, because a full disk has no space for the links.
+  const Status deleted = co_await destroyReplicas(epoch, std::move(confirmed), Disposal::kDelete);
+  if (!deleted) co_return deleted;
+  if (!co_await destroyReplicas(epoch, std::move(unconfirmed), Disposal::kSetAside))
+    keepsSome = true;
+  co_return Done{};
+}
+
+// EAGAIN: some replicas must stay for now.
+Task<Status> Replicas::deleteReplicas(ChainEpoch& epoch) {
+  bool keepsSome = false;
+  for (std::optional<ObjectId> after = ObjectId{}; after;)
+    if (auto status = co_await releasePage(epoch, after, keepsSome); !status) co_return status;
+  co_return keepsSome ? Status(Errno(EAGAIN)) : Status(Done{});
+}
+
+// The replicas of all workers need the mark, so the worker that finishes last erases it. A mark
+// that stays does no harm.
+Task<> Replicas::eraseServedMark(ChainEpoch& epoch) {
+  const LocalChange running(epoch);
+  const auto left = member_.marks.list(Mark::kObject, epoch.row.id, {});
+  const auto served = member_.marks.list(Mark::kServed, epoch.row.id, {});
+  if (!epoch.ended && left && left->objects.empty() && served)
+    (void)co_await member_.marks.erase(Mark::kServed, epoch.row.id, served->objects);
 }
 
 // A corrupt mark of a former chain can name the replica of another chain.
@@ -180,8 +242,12 @@ bool Replicas::isLeftOver(const ObjectId& object) {
   return isUsed && !*isUsed;
 }
 
-Task<Status> Replicas::destroyReplicas(ChainEpoch& epoch, std::vector<ObjectId> objects) {
+Task<Status> Replicas::destroyReplicas(ChainEpoch& epoch, std::vector<ObjectId> objects,
+                                       Disposal disposal) {
   const LocalChange running(epoch);
+  if (epoch.ended) co_return Errno(ESTALE);
+  if (disposal == Disposal::kSetAside)
+    if (auto kept = co_await member_.setAside(epoch, objects); !kept) co_return kept;
   Status status = Done{};
   Permits parallel(member_.reactor, kDestroyingMax);
   for (const auto& object : objects) {

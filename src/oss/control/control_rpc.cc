@@ -10,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include "oss/control/set_aside.h"
+#include "oss/disk/set_aside.h"
 #include "oss/store/object_list.h"
 #include "process/host_counters.h"
 #include "trainfs/base/logging.h"
@@ -87,7 +87,11 @@ Task<int> setAsideOn(DataWorker& worker, uint32_t ost, std::vector<ObjectId> obj
   std::vector<std::string> files;
   for (const auto& object : objects) files.push_back(worker.store(ost).pathOf(object));
   return worker.store(ost).disk().call([target = worker.ost(ost).directory, files] {
-    return setAside(target, files, floor<seconds>(system_clock::now()));
+    const int error = setAside(target, files, floor<seconds>(system_clock::now()));
+    if (error == 0 && !files.empty())
+      spdlog::info("keeping {} removed objects in {}{} for {} days", files.size(), target,
+                   kSetAsideDirectory, kSetAsideFor.count());
+    return error;
   });
 }
 

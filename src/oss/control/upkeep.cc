@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "oss/control/set_aside.h"
+#include "oss/disk/set_aside.h"
 
 namespace trainfs::oss {
 

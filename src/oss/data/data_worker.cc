@@ -65,7 +65,8 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
         .limits = config.chainLimits,
         .awaitsTrash = [&own = *ost] {
           return own.trash.shouldRetry({own.target.index}, std::chrono::steady_clock::now());
-        }};
+        },
+        .directory = ost->directory};
     replicas_.push_back(std::make_unique<Replicas>(context));
     groups_.push_back(std::make_unique<Groups>(context));
     peerServer_.addOst(ost->target.index, *replicas_.back(), *groups_.back());

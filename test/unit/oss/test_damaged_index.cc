@@ -8,7 +8,7 @@
 #include "lib/cpp/disk_recorder.h"
 #include "lib/cpp/long_form.h"
 #include "lib/cpp/page_faults.h"
-#include "oss/control/set_aside.h"
+#include "oss/disk/set_aside.h"
 #include "oss/store/index/index_file.h"
 #include "oss/store/index/index_rebuild.h"
 #include "unit/oss/store_fixture.h"

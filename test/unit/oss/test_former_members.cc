@@ -14,6 +14,7 @@
 #include <optional>
 #include <random>
 #include <set>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -23,6 +24,7 @@
 #include "oss/chain/replicas.h"
 #include "store_fixture.h"
 #include "trainfs/protocol/chain.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss::former_members_test {
 
@@ -46,9 +48,20 @@ class ChainFixture final : public PeerLinks {
                     .links = fixture,
                     .space = []() -> Result<Space> { return Errno(EIO); },
                     .name = "test-OST",
-                    .limits = {.settleAfter = std::chrono::milliseconds(0)}}) {}
+                    .limits = {.settleAfter = std::chrono::milliseconds(0)},
+                    .directory = directory.path()}) {}
     bool has(Mark mark, uint64_t number) { return *marks.has(mark, kChain, objectNumber(number)); }
     bool stores(uint64_t number) const { return store.hasFile(objectNumber(number)); }
+    // The inode numbers of the objects that are set aside.
+    std::set<uint64_t> setAside() const {
+      std::set<uint64_t> numbers;
+      std::error_code missing;
+      for (const auto& file : std::filesystem::directory_iterator(directory / "set-aside", missing))
+        if (const auto object = parseObjectIdHex(file.path().stem().string());
+            object && file.file_size() == kObjectBytes)
+          numbers.insert(object->inode.value);
+      return numbers;
+    }
 
     test::TempDir directory;
     ObjectIndex index;
@@ -105,6 +118,17 @@ class ChainFixture final : public PeerLinks {
     nodes[1]->isDown = nodes[2]->isDown = true;
     resync({0}, {3, 4});
     setMembers({0, 3, 4});
+  }
+  // OSTs 1 and 2 are down, and OST 0 is forced after it has lost that object without a trace.
+  void forceFirstWithout(uint64_t number) {
+    nodes[1]->isDown = nodes[2]->isDown = true;
+    forget(0, number);
+    ++row_.verifier;
+  }
+  void forget(uint32_t ost, uint64_t number) {
+    const std::vector<ObjectId> object{objectNumber(number)};
+    REQUIRE(wait(nodes[ost]->store.discard(object[0])).ok());
+    REQUIRE(wait(nodes[ost]->marks.erase(Mark::kObject, kChain, object)).ok());
   }
   void resync(const std::set<uint32_t>& serving, const std::set<uint32_t>& syncing) {
     setMembers(serving, syncing);
@@ -200,7 +224,56 @@ TEST_CASE("a former member deletes intact replicas after one question", "[oss][f
     f.runUntil([&] { return f.nodes[1]->replicas.idle(); });
     CHECK_FALSE((f.nodes[1]->stores(1) || f.nodes[1]->stores(2)));
     CHECK(f.questions == std::map<uint32_t, uint32_t>{{0, 1}, {3, 1}, {4, 1}});
+    CHECK(f.nodes[1]->setAside().empty());
+    CHECK(f.nodes[1]->marks.list(Mark::kServed, kChain, {})->objects.empty());
   }
+}
+
+TEST_CASE("a former member sets aside what a forced chain lacks", "[oss][former]") {
+  for (const bool isWrittenAgain : {false, true}) {
+    ChainFixture f;
+    f.forceFirstWithout(1);
+    f.rebuildFromFirst();
+    if (isWrittenAgain) f.write(1);
+    f.bringUp(1);
+    f.runUntil([&] { return f.nodes[1]->replicas.idle(); });
+    CHECK_FALSE((f.nodes[1]->stores(1) || f.nodes[1]->stores(2)));
+    CHECK(f.nodes[1]->setAside() == std::set{objectNumber(1).inode.value});
+    CHECK(f.nodes[0]->stores(1) == isWrittenAgain);
+  }
+}
+
+TEST_CASE("a former member sets aside what one member lacks, but no older data", "[oss][former]") {
+  ChainFixture f;
+  f.rebuildFromFirst();
+  f.forget(4, 1);
+  f.write(2);
+  f.bringUp(1);
+  f.runUntil([&] { return f.nodes[1]->replicas.idle(); });
+  CHECK_FALSE((f.nodes[1]->stores(1) || f.nodes[1]->stores(2)));
+  CHECK(f.nodes[1]->setAside() == std::set{objectNumber(1).inode.value});
+}
+
+TEST_CASE("a former member keeps a replica that it cannot set aside", "[oss][former]") {
+  ChainFixture f;
+  f.forceFirstWithout(1);
+  f.rebuildFromFirst();
+  f.nodes[1]->directory.write("set-aside", "not a directory");
+  f.bringUp(1);
+  f.awaitSecondQuestion();
+  CHECK(f.nodes[1]->stores(1));
+  CHECK_FALSE(f.nodes[1]->stores(2));
+}
+
+TEST_CASE("a member that returns sets aside what a forced head lacks", "[oss][former]") {
+  ChainFixture f;
+  f.forceFirstWithout(1);
+  f.rebuildFromFirst();
+  f.nodes[1]->isDown = false;
+  f.resync({0, 3, 4}, {1});
+  CHECK_FALSE(f.nodes[1]->stores(1));
+  CHECK(f.nodes[1]->stores(2));
+  CHECK(f.nodes[1]->setAside() == std::set{objectNumber(1).inode.value});
 }
 
 TEST_CASE("a former member keeps a replica until it has repaired the members", "[oss][former]") {

@@ -165,6 +165,25 @@ TEST_CASE("find reads only the files of groups that may have lost objects") {
   CHECK(complaint == EHOSTDOWN);
 }
 
+TEST_CASE("a chain may lack objects after its lost OSTs were found") {
+  auto status = encodedCluster();
+  ChainRow row = status.chains[0];
+  row.id = replicatedChain(3, 1);
+  row.members.resize(3);
+  row.former = {7};
+  CHECK_FALSE(mayLackObjects(status, row));
+  SECTION("one disk was replaced") {
+    status.config.lostTargets = {{.index = 0, .uuid = "the former disk"}};
+  }
+  SECTION("two members were replaced") {
+    row.former.push_back(8);
+  }
+  SECTION("a scrub reports objects") {
+    status.osts[1].scrub.corrupt = 1;
+  }
+  CHECK(mayLackObjects(status, row));
+}
+
 TEST_CASE("only the successor of a missing fragment counts as a rebuild") {
   auto status = encodedCluster();
   addSuccessor(status, 0, 6);

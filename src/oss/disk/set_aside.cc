@@ -1,4 +1,4 @@
-#include "oss/control/set_aside.h"
+#include "oss/disk/set_aside.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -14,8 +14,6 @@
 
 namespace trainfs::oss {
 namespace {
-
-constexpr const char* kSetAsideDirectory = "/set-aside";
 
 // False for a name that an operator has chosen.
 bool isOverdue(const std::filesystem::path& file, std::chrono::sys_seconds now) {
@@ -43,8 +41,6 @@ int setAside(const std::string& target, const std::vector<std::string>& files,
     const Descriptor opened(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!opened || fsync(*opened) != 0) return errno;
   }
-  spdlog::info("keeping {} removed objects in {} for {} days", files.size(), directory,
-               kSetAsideFor.count());
   return 0;
 }
 

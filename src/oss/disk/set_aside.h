@@ -1,5 +1,5 @@
-// The directory `set-aside` of an OST, which keeps the files of the objects that fsck has removed.
-// These block. docs/formats/ost.md.
+// The directory `set-aside` of an OST, which keeps the files of the objects that fsck has removed,
+// and of replicas that may be better than those of their chain. These block. docs/formats/ost.md.
 #pragma once
 
 #include <chrono>
@@ -9,6 +9,7 @@
 namespace trainfs::oss {
 
 inline constexpr std::chrono::days kSetAsideFor{7};
+inline constexpr const char* kSetAsideDirectory = "/set-aside";
 
 // Durably gives each file that exists a second name there. Returns an errno, or 0.
 int setAside(const std::string& target, const std::vector<std::string>& files,
