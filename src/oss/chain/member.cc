@@ -458,10 +458,17 @@ Task<Status> Member::setAside(const ChainEpoch& epoch, std::vector<ObjectId> obj
   co_return Done{};
 }
 
+// For data that a resync cannot bring. `tfs health` reports the object without waiting for a scrub.
+Task<Status> Member::markUnrecovered(ChainId chain, ObjectId object) {
+  const auto isKnown = marks.has(Mark::kDamaged, chain, object);
+  if (!isKnown || !*isKnown) board.noteCorrupt(object);
+  co_return co_await marks.setDamaged(chain, object, true);
+}
+
 // No member has the block's data. This replica must fail reads too instead of returning older data,
 // and keeps the checksum so that a member that returns can still repair it.
 Task<Status> Member::putCorrupt(const PeerRequest& request, Admission admission) {
-  if (auto status = co_await marks.setDamaged(request.chain, request.object, true); !status)
+  if (auto status = co_await markUnrecovered(request.chain, request.object); !status)
     co_return status;
   const std::vector<std::byte> filler(request.lengthBytes, std::byte{0xdb});
   co_return co_await store.write(request.object, request.offsetBytes, filler, request.words.data(),
@@ -475,8 +482,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
   // An older head takes EIO to mean that this member has no data. The member resigns instead.
   if (lost && store.hasFile(object)) co_return Errno(EEXIST);
   if (lost)
-    if (auto status = co_await marks.setDamaged(epoch.row.id, object, true); !status)
-      co_return status;
+    if (auto status = co_await markUnrecovered(epoch.row.id, object); !status) co_return status;
   awaitingResync_.erase(object);
   const auto now = co_await store.stat(object);
   const bool differs =

@@ -160,6 +160,7 @@ class Member : public MemberContext {
   Task<> awaitSpaceForResync(const ChainEpoch& epoch, uint64_t bytes);
   Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> discard(const ChainEpoch& epoch, ObjectId object);
+  Task<Status> markUnrecovered(ChainId chain, ObjectId object);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> settle(ChainEpoch& epoch, ObjectId object, std::chrono::milliseconds mayWait);

@@ -115,6 +115,12 @@ Task<ScrubStep> scrubPiece(DataWorker& worker, uint32_t ost, ObjectId object, ui
     if (step.error == 0) step.error = EAGAIN;  // usable again, but not verified yet
   }
   if (!found) co_return step;
+  if (found->lost && worker.replicas(ost).chainOf(object)) {
+    step.foundCorrupt = true;
+    step.error = co_await repair.fromPeers({});
+    if (step.error == 0) step.error = EAGAIN;  // it has just been replaced
+    co_return step;
+  }
   step.absent = !found->exists || found->lost;
   if (step.absent) co_return step;
 

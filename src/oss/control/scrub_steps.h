@@ -24,7 +24,7 @@ struct ScrubStep {
   bool resigned = false;  // the OST has left the chain, so that a resync replaces the replica
 
   // Only from scrubPiece():
-  bool absent = false;     // deleted, a lost placeholder, or an unsealed fragment
+  bool absent = false;     // deleted, a lost single copy, or an unsealed fragment
   uint64_t bytes = 0;      // read
   uint64_t nextBlock = 0;  // where the next piece begins
   uint64_t endBlock = 0;   // of the object; 0 if that is unknown

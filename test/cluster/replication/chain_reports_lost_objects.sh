@@ -1,4 +1,4 @@
-# Two OSTs are declared lost by mistake, and the third loses an object: first its file, then its whole disk. The commands
+# Two OSTs are declared lost by mistake, and the third loses an object: first with its whole disk, then only the file. The commands
 # name the file, and it can be restored from the OSTs that are found.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -6,7 +6,7 @@ short_form_without mds-replicas manager # More servers would slow the short form
 # shellcheck source=test/lib/parity/parity.sh
 . "$ROOT/test/lib/parity/parity.sh"
 start_racks 5
-"$tfs" set_param scrub-rate=1G "$mnt"
+"$tfs" set_param scrub-rate=1G chains-per-ost=1 "$mnt"
 
 put_on_ost2() { # NAME: sets $others to the OSTs with the other copies.
   "$tfs" setstripe -c 1 -i 2 "$mnt/$1"
@@ -21,7 +21,6 @@ find_others() {
   for index in "${others[@]}"; do "$tfs" ost found "$index" "$mnt"; done
   bring_up "${others[@]}"
 }
-chains_are_healthy() { "$tfs" chain list "$mnt" | grep "are healthy" >/dev/null; }
 fsck_reports() { # PATTERN [OPTION]
   ! "$tfs" fsck "${@:2}" "$mnt" >"$WORK/fsck" 2>&1 || fail "tfs fsck found no problem"
   grep -q "$1" "$WORK/fsck" || fail "tfs fsck: $(cat "$WORK/fsck")"
@@ -50,4 +49,29 @@ minicluster remount "$mnt"
 expect "$mnt/forced" "$tfs" find "$mnt" -type f -lost
 fsck_reports "(/forced) is missing" --repair
 restore forced "$cluster/ost${others[0]}/set-aside/$object".*
+"$tfs" fsck "$mnt" >"$WORK/fsck" 2>&1 || fail "tfs fsck: $(cat "$WORK/fsck")"
+
+echo "-- the object's file is missing when its chain is rebuilt"
+put_on_ost2 missing
+file=$(replicas_of "$mnt/missing" ost2)
+stop_all_copies
+rm "$file"
+bring_up 2
+lose_others
+until_true 60 health_reports objects_corrupt
+until_true 60 chains_are_healthy
+minicluster remount "$mnt"
+expect "$mnt/missing" "$tfs" find "$mnt" -type f -lost
+find_others
+logs_on_others "keeping object ${file##*/}"
+until_true 60 chains_are_healthy
+! "$tfs" scrub start --wait "$mnt" >"$WORK/scrub" || fail "the scrub found no problem"
+grep -q "^corrupt: .* $mnt/missing$" "$WORK/scrub" || fail "tfs scrub: $(cat "$WORK/scrub")"
+health_reports objects_corrupt || fail "tfs health does not report the scrub's result"
+fsck_reports "(/missing) is lost" --repair
+expect "$(printf '%s\n' "${others[@]}")" osts_of "$mnt/missing"
+restore missing "$(replicas_of "$mnt/missing" "ost${others[0]}")"
+await_equal_replicas 3
+"$tfs" scrub start --wait "$mnt"
+await_healthy
 "$tfs" fsck "$mnt" >"$WORK/fsck" 2>&1 || fail "tfs fsck: $(cat "$WORK/fsck")"

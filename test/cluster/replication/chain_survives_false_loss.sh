@@ -6,6 +6,7 @@ short_form_without mds-replicas manager # More servers would slow the short form
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 start_racks 5
+"$tfs" set_param scrub-rate=1G "$mnt"
 put_beside_corrupt() { # NAME: fails if the file gets other OSTs.
   rm -f "$mnt/$1" && "$tfs" setstripe -i 2 "$mnt/$1" && put_at 0 300K "$1" &&
     [ "$(osts_of "$mnt/$1")" = "$(osts_of "$mnt/corrupt")" ]
@@ -21,7 +22,8 @@ for name in corrupt removed rewritten; do flip_bit "$(replicas_of "$mnt/$name" o
 for index in "${lost[@]}"; do minicluster stop "ost$index"; done
 for index in "${lost[@]}"; do until_true 60 "$tfs" ost lost "$index" "$mnt"; done
 expect_soon 5 copies_of corrupt
-await_healthy
+until_true 60 chains_are_healthy
+until_true 60 health_reports objects_corrupt
 minicluster remount "$mnt"
 ! cat "$mnt/corrupt" >/dev/null 2>&1 || fail "a corrupt block was read"
 rm "$mnt/removed" "$WORK/model/removed"
@@ -35,5 +37,6 @@ done
 expect_soon 0 copies_on_lost corrupt
 all_reads_back
 await_equal_replicas 3
+"$tfs" scrub start --wait "$mnt"
 await_healthy
 "$tfs" fsck "$mnt" >"$WORK/fsck" 2>&1 || fail "tfs fsck: $(cat "$WORK/fsck")"

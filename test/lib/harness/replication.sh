@@ -36,6 +36,8 @@ path.write_text(json.dumps(plan))' "$cluster/minicluster.json" "$@"
 await_healthy() { "$tfs" health --wait "$(scaled 120)" "$mnt" >"$WORK/health" 2>&1 || fail "not healthy: $(cat "$WORK/health")"; }
 is_degraded() { ! "$tfs" health "$mnt" >/dev/null; }
 await_degraded() { until_true 60 is_degraded; }
+health_reports() { [[ $("$tfs" health --json "$mnt" || true) == *"\"$1\""* ]]; } # KIND
+chains_are_healthy() { [[ $("$tfs" chain list "$mnt") == *"are healthy"* ]]; }
 
 # metric NODE NAME: prints the sum over all labels; fails if the node has no such metric.
 metric() {

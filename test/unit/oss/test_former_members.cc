@@ -280,6 +280,7 @@ TEST_CASE("a former member keeps a replica until it has repaired the members", "
   ChainFixture f;
   f.corrupt(0, 1);
   f.rebuildFromFirst();
+  CHECK(f.nodes[3]->board.takeCorrupt() == std::vector{objectNumber(1)});
   CHECK(f.read(3, 1) == EIO);
   f.bringUp(1);
   f.runUntil([&] { return !f.nodes[1]->stores(2); });
@@ -353,6 +354,7 @@ TEST_CASE("a former member keeps the replica of a lost object", "[oss][former]")
   REQUIRE(f.wait(f.nodes[0]->store.discard(objectNumber(1))).ok());
   REQUIRE(f.wait(f.nodes[0]->store.markLost(objectNumber(1))).ok());
   f.rebuildFromFirst();
+  CHECK(f.nodes[3]->board.takeCorrupt() == std::vector{objectNumber(1)});
   f.bringUp(1);
   f.awaitSecondQuestion();
   CHECK(f.nodes[1]->stores(1));

@@ -160,7 +160,8 @@ kj::Promise<std::vector<Glimpse::Found>> Glimpse::stat(rpc::OssControl::Client c
                        stat.getSizeBytes(),
                        stat.getUsedBytes(),
                        {stat.getMtimeSeconds(), stat.getMtimeNanoseconds()},
-                       stat.getUnsealed()});
+                       stat.getUnsealed(),
+                       stat.getLost()});
     }
   }
   co_return found;

@@ -58,6 +58,7 @@ class Glimpse {
     uint64_t sizeBytes = 0, usedBytes = 0;
     Time mtime;
     bool unsealed = false;  // only of a fragment
+    bool lost = false;      // it exists, but the OST has none of its data
   };
   // Of one OST's objects, in the same order. Without `head`: its own replicas.
   static kj::Promise<std::vector<Found>> stat(rpc::OssControl::Client control,

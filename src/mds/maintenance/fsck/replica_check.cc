@@ -127,8 +127,9 @@ kj::Promise<std::vector<ObjectCheck::Flaw>> ObjectCheck::compareReplicas(
     const auto name = ostName(fsname_, ost);
     for (size_t i = 0; i < replicas.stats.size(); ++i) {
       const auto& replica = replicas.stats[i];
-      if (replica.error != 0 || !replica.exists) {
-        const char* state = replica.error != 0 ? "corrupt" : "missing";
+      if (replica.error != 0 || !replica.exists || replica.lost) {
+        const char* state = replica.lost ? "lost" : "missing";
+        if (replica.error != 0) state = "corrupt";
         flaws.push_back({positions[i], fmt::format("is {} on {}", state, name)});
         continue;
       }
