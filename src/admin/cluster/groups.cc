@@ -24,14 +24,12 @@ bool seemsReplaced(const ClusterStatus& status, const ChainMember& member) {
   return !member.complete && !member.serves() && hasEverLostDisk(status, member.ost);
 }
 
-// It is the target of an unfinished member move. Any other new member may still have its fragments:
-// after a recovery of MDT0, that includes all whose OSTs are down.
+}  // namespace
+
 bool isUnfinishedSuccessor(const ChainRow& row, const ChainMember& member) {
   return member.isNew && !member.complete && !member.serves() && !member.leaving &&
          std::ranges::count(row.members, member.fragment, &ChainMember::fragment) > 1;
 }
-
-}  // namespace
 
 bool hasGroups(const ClusterStatus& status) {
   return std::ranges::any_of(status.chains, &ChainRow::isGroup);

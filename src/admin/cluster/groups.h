@@ -24,6 +24,10 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
 // Whether a group serves what its disks still have, because it lost too many fragments to rebuild.
 bool servesRemains(const ChainRow& row);
 
+// A group's member is the target of an unfinished member move. Any other new member may still have
+// its fragments: after a recovery of MDT0, that includes all whose OSTs are down.
+bool isUnfinishedSuccessor(const ChainRow& row, const ChainMember& member);
+
 // Whether the scrub of that OST has reported fragments, or more objects than it lists.
 bool mayHaveCorruptFragments(const TargetStatus& ost);
 

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/groups.h"
 #include "admin/output/durations.h"
 #include "admin/output/sizes.h"
 
@@ -19,8 +20,12 @@ constexpr size_t kOstsNamedMax = 12;
 
 void ChainTally::add(const ClusterStatus& status, const ChainRow& row) {
   ++count;
-  for (const auto& copy : copiesIn(status, row))
-    if (!copy.serves && !copy.syncs) absentOsts.insert(copy.ost);
+  for (const auto& copy : copiesIn(status, row)) {
+    // Nothing is wrong with the OST of a successor that only waits for enough fragments.
+    const bool waits = row.isGroup() && copy.up && marginOf(status, row) < 0 &&
+                       isUnfinishedSuccessor(row, *row.find(copy.ost));
+    if (!copy.serves && !copy.syncs && !waits) absentOsts.insert(copy.ost);
+  }
 }
 
 ChainHealth StateTallies::add(const ClusterStatus& status, const ChainRow& row) {

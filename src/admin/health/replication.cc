@@ -148,7 +148,7 @@ void ReplicationDiagnosis::checkScrub() {
   if (corrupt == 0) return;
   const std::string lostFiles =
       ofFragments && summary_.parity.groups.total != 0
-          ? "; list all files that have lost too many fragments: " + findLost()
+          ? "; list the files that have lost too many fragments: " + findLost()
           : "";
   add(Severity::kDegraded, "objects_corrupt",
       fmt::format("the scrubber could not repair {} on {}", counted(corrupt, "corrupt object"),
@@ -157,9 +157,10 @@ void ReplicationDiagnosis::checkScrub() {
                   summary_.parity.groups.total == 0 ? "another copy is intact"
                                                     : "other OSTs can supply them"),
       fmt::format(
-          "list the files: tfs scrub status {0}{1}; if the log of the OSS says that they have "
-          "lost their checksums, see --recompute-checksums in trainfs-oss(8); otherwise "
-          "remove them, also from the trash, or restore them; then check again: "
+          "list the files: tfs scrub status {0}{1}; for lost files in snapshots: tfs fsck {0}; if "
+          "the log of the OSS says that they have lost their checksums, see --recompute-checksums "
+          "in trainfs-oss(8); otherwise remove them, also from the trash and with their snapshots, "
+          "or restore them; then check again: "
           "tfs scrub start --wait {0}",
           path_, lostFiles));
 }

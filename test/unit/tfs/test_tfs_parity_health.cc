@@ -71,6 +71,17 @@ TEST_CASE("a parity group loses its margin with its OSTs") {
   CHECK(summarizeReplication(status).pending() == 0);
 }
 
+TEST_CASE("a lost group does not blame the OSTs of its waiting successors") {
+  auto status = encodedCluster();
+  for (uint8_t ost = 0; ost < 3; ++ost) {
+    status.osts[ost].active = false;
+    status.config.lostTargets.push_back({.index = ost});
+  }
+  addSuccessor(status, 0, 6);
+  status.chains[0].members.back().state = MemberState::kOffline;
+  CHECK(diagnoseReplication({}, status).at(0).cause.ends_with("not serving: OSTs 0, 1, 2"));
+}
+
 TEST_CASE("members that have not reported since a recovery are not lost") {
   auto status = encodedCluster();
   for (uint8_t ost = 0; ost < 3; ++ost) {
@@ -133,6 +144,8 @@ TEST_CASE("a group that serves again after a loss is reported") {
   SECTION("by the scrub of a member") {
     status.osts[4].scrub = {.corrupt = 1, .corruptObjects = {fragmentId({}, 4)}};
     CHECK(findingsOf(status) == "1:objects_corrupt");
+    CHECK(diagnoseReplication({}, status).at(0).remedy.find("snapshots: tfs fsck") !=
+          std::string::npos);
   }
   CHECK(diagnoseReplication({}, status).at(0).remedy.find("-type f -lost") != std::string::npos);
   CHECK(mayLackObjects(status, row));
