@@ -71,6 +71,7 @@ health_reports objects_corrupt || fail "tfs health does not report the scrub's r
 fsck_reports "(/missing) is lost" --repair
 expect "$(printf '%s\n' "${others[@]}")" osts_of "$mnt/missing"
 restore missing "$(replicas_of "$mnt/missing" "ost${others[0]}")"
+for index in "${others[@]}"; do restart "ost$index"; done # They then ask the members again at once.
 await_equal_replicas 3
 "$tfs" scrub start --wait "$mnt"
 await_healthy
