@@ -24,14 +24,12 @@ bool seemsReplaced(const ClusterStatus& status, const ChainMember& member) {
   return !member.complete && !member.serves() && hasEverLostDisk(status, member.ost);
 }
 
-// It is the target of an unfinished member move. Any other new member may still have its fragments:
-// after a recovery of MDT0, that includes all whose OSTs are down.
+}  // namespace
+
 bool isUnfinishedSuccessor(const ChainRow& row, const ChainMember& member) {
   return member.isNew && !member.complete && !member.serves() && !member.leaving &&
          std::ranges::count(row.members, member.fragment, &ChainMember::fragment) > 1;
 }
-
-}  // namespace
 
 bool hasGroups(const ClusterStatus& status) {
   return std::ranges::any_of(status.chains, &ChainRow::isGroup);
@@ -81,7 +79,15 @@ bool mayLackObjects(const ClusterStatus& status, const ChainRow& row) {
   const auto hasLostDisk = [&status](uint32_t ost) { return hasEverLostDisk(status, ost); };
   const auto disks = std::ranges::count_if(row.members, hasLostDisk, &ChainMember::ost) +
                      std::ranges::count_if(row.former, hasLostDisk);
-  if (!row.isGroup()) return std::cmp_greater_equal(disks, row.copies());
+  if (!row.isGroup()) {
+    // `tfs ost found` leaves no record of the loss, and a force leaves none in the row.
+    const auto reportsObjects = [&status](const ChainMember& member) {
+      const auto* ost = findOst(status, member.ost);
+      return ost != nullptr && ost->scrub.corrupt != 0;
+    };
+    return disks != 0 || row.former.size() + 1 >= row.copies() ||
+           std::ranges::any_of(row.members, reportsObjects);
+  }
   const auto reportsFragments = [&status](const ChainMember& member) {
     const auto* ost = findOst(status, member.ost);
     return ost != nullptr && mayHaveCorruptFragments(*ost);

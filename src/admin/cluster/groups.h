@@ -24,11 +24,16 @@ bool isBeyondRepair(const ClusterStatus& status, const ChainRow& row,
 // Whether a group serves what its disks still have, because it lost too many fragments to rebuild.
 bool servesRemains(const ChainRow& row);
 
+// A group's member is the target of an unfinished member move. Any other new member may still have
+// its fragments: after a recovery of MDT0, that includes all whose OSTs are down.
+bool isUnfinishedSuccessor(const ChainRow& row, const ChainMember& member);
+
 // Whether the scrub of that OST has reported fragments, or more objects than it lists.
 bool mayHaveCorruptFragments(const TargetStatus& ost);
 
-// Whether single objects may be gone although the row looks healthy: more of its present and former
-// members have lost a disk than it can bear at once, or the scrub of a group's member says so.
+// Whether single objects may be gone although the row looks healthy, or a member's scrub says so.
+// A group: more of its present and former members have lost a disk than it can bear at once.
+// A chain: one of them has, or the chain may have been rebuilt from a single member.
 bool mayLackObjects(const ClusterStatus& status, const ChainRow& row);
 
 // What declaring `osts` lost would do to a chain or group that has one of them.

@@ -45,6 +45,9 @@ class ReplicationDiagnosis : public ChainDiagnosis {
 void ReplicationDiagnosis::checkOutages() {
   if (any(ChainHealth::kUnavailable)) {
     std::string remedy = "start the OSTs that are down; for details: tfs chain list " + source_;
+    const auto isDeclaredLost = [&](const TargetStatus& ost) { return isLost(status_, ost); };
+    if (summary_.needForce != 0 && std::ranges::any_of(status_.osts, isDeclaredLost))
+      remedy += "; if a lost disk still works, first: tfs ost found OST " + source_;
     if (summary_.needForce != 0)
       remedy += fmt::format(
           "; {} chains have no copy that is known to be complete, and wait until you accept "
@@ -145,7 +148,7 @@ void ReplicationDiagnosis::checkScrub() {
   if (corrupt == 0) return;
   const std::string lostFiles =
       ofFragments && summary_.parity.groups.total != 0
-          ? "; list all files that have lost too many fragments: " + findLost()
+          ? "; list the files that have lost too many fragments: " + findLost()
           : "";
   add(Severity::kDegraded, "objects_corrupt",
       fmt::format("the scrubber could not repair {} on {}", counted(corrupt, "corrupt object"),
@@ -154,9 +157,10 @@ void ReplicationDiagnosis::checkScrub() {
                   summary_.parity.groups.total == 0 ? "another copy is intact"
                                                     : "other OSTs can supply them"),
       fmt::format(
-          "list the files: tfs scrub status {0}{1}; if the log of the OSS says that they have "
-          "lost their checksums, see --recompute-checksums in trainfs-oss(8); otherwise "
-          "remove them, also from the trash, or restore them; then check again: "
+          "list the files: tfs scrub status {0}{1}; for lost files in snapshots: tfs fsck {0}; if "
+          "the log of the OSS says that they have lost their checksums, see --recompute-checksums "
+          "in trainfs-oss(8); otherwise remove them, also from the trash and with their snapshots, "
+          "or restore them; then check again: "
           "tfs scrub start --wait {0}",
           path_, lostFiles));
 }

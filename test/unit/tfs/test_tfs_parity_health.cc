@@ -71,6 +71,17 @@ TEST_CASE("a parity group loses its margin with its OSTs") {
   CHECK(summarizeReplication(status).pending() == 0);
 }
 
+TEST_CASE("a lost group does not blame the OSTs of its waiting successors") {
+  auto status = encodedCluster();
+  for (uint8_t ost = 0; ost < 3; ++ost) {
+    status.osts[ost].active = false;
+    status.config.lostTargets.push_back({.index = ost});
+  }
+  addSuccessor(status, 0, 6);
+  status.chains[0].members.back().state = MemberState::kOffline;
+  CHECK(diagnoseReplication({}, status).at(0).cause.ends_with("not serving: OSTs 0, 1, 2"));
+}
+
 TEST_CASE("members that have not reported since a recovery are not lost") {
   auto status = encodedCluster();
   for (uint8_t ost = 0; ost < 3; ++ost) {
@@ -133,6 +144,8 @@ TEST_CASE("a group that serves again after a loss is reported") {
   SECTION("by the scrub of a member") {
     status.osts[4].scrub = {.corrupt = 1, .corruptObjects = {fragmentId({}, 4)}};
     CHECK(findingsOf(status) == "1:objects_corrupt");
+    CHECK(diagnoseReplication({}, status).at(0).remedy.find("snapshots: tfs fsck") !=
+          std::string::npos);
   }
   CHECK(diagnoseReplication({}, status).at(0).remedy.find("-type f -lost") != std::string::npos);
   CHECK(mayLackObjects(status, row));
@@ -163,6 +176,25 @@ TEST_CASE("find reads only the files of groups that may have lost objects") {
   status.osts[5].active = false;  // the read could wait for it
   CHECK(!hasLostObject(file, layout, status).has_value());
   CHECK(complaint == EHOSTDOWN);
+}
+
+TEST_CASE("a chain may lack objects after its lost OSTs were found") {
+  auto status = encodedCluster();
+  ChainRow row = status.chains[0];
+  row.id = replicatedChain(3, 1);
+  row.members.resize(3);
+  row.former = {7};
+  CHECK_FALSE(mayLackObjects(status, row));
+  SECTION("one disk was replaced") {
+    status.config.lostTargets = {{.index = 0, .uuid = "the former disk"}};
+  }
+  SECTION("two members were replaced") {
+    row.former.push_back(8);
+  }
+  SECTION("a scrub reports objects") {
+    status.osts[1].scrub.corrupt = 1;
+  }
+  CHECK(mayLackObjects(status, row));
 }
 
 TEST_CASE("only the successor of a missing fragment counts as a rebuild") {
