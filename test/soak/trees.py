@@ -18,6 +18,7 @@ from .base import Failure
 from .worker import Workload
 
 ROOT_CLIENT = "default-mount"
+MOVE_ATTEMPTS = 10
 
 
 def difference(wanted, found):
@@ -131,10 +132,18 @@ class Tree(Workload):
     def _do(self, client: str, call: tuple[Any, ...]) -> Any:
         found = self.views[client].do(call)
         if found == STALE and call[0] == "rename":  # See "Races between clients" in docs/users/posix.md.
+            self.note("-- allowed once: ESTALE")
             for path in call[1:3]:
-                self.views[client].do(("lstat", path))
+                self._move_cached_entry(client, path)
             found = self.views[client].do(call)
         return found
+
+    def _move_cached_entry(self, client: str, path: str) -> None:
+        """The kernel cannot move it while another workload renames across directories on that mount."""
+        for _ in range(MOVE_ATTEMPTS):
+            if self.views[client].do(("lstat", path)) != STALE:
+                return
+            self.note(f"-- lstat({path!r}) -> ESTALE")
 
     def _directories(self, paths: Iterable[str]) -> set[int]:
         return {(self.model / path).lstat().st_ino for path in paths if (self.model / path).is_dir()}

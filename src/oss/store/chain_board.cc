@@ -170,9 +170,9 @@ std::vector<ChainReport> ChainBoard::reports() const {
   return all;
 }
 
-void ChainBoard::noteCorrupt(const ObjectId& fragment) {
+void ChainBoard::noteCorrupt(const ObjectId& object) {
   const std::scoped_lock lock(mutex_);
-  if (corrupt_.size() < kNotedCorruptMax) corrupt_.push_back(fragment);
+  if (corrupt_.size() < kNotedCorruptMax) corrupt_.push_back(object);
 }
 
 std::vector<ObjectId> ChainBoard::takeCorrupt() {

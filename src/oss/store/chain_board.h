@@ -108,9 +108,9 @@ class ChainBoard {
   // What MDT0 has not acted on yet. A resignation waits until the loans have expired.
   std::vector<ChainReport> reports() const;
 
-  // A rebuild has stored blocks of this fragment as corrupt. Beyond 1,024 that have not been taken,
-  // only a scrub finds them.
-  void noteCorrupt(const ObjectId& fragment);
+  // A rebuild could not recover all of this replica or fragment. Beyond 1,024 that have not been
+  // taken, only a scrub finds them.
+  void noteCorrupt(const ObjectId& object);
   std::vector<ObjectId> takeCorrupt();
 
   // Before a replica is lent: the caller then checks that the epoch is not retired.
