@@ -403,7 +403,7 @@ Task<Status> Member::writeForRebuild(ChainEpoch& epoch, const PeerRequest& reque
   else
     spdlog::warn(
         "{}: chain {}: the rebuild waits for free space, because the last {} MiB are reserved for "
-        "jobs; remove files or add an OST",
+        "jobs; remove files, add an OST, or check the size of its directory set-aside",
         name, chainName(epoch.row.id), spillReserveBytes(found->totalBytes) / kMiB);
   board.rebuildingBytes -= request.data.size();
   co_return status;
@@ -426,10 +426,11 @@ Task<Status> Member::clone(ChainEpoch& epoch, const PeerRequest& request, PeerRe
 }
 
 // A forced head may lack an object that was never removed. A force changes the chain's verifier and
-// makes all other members new.
+// makes all other members new. One that has never served may still have the last copy: its source
+// was lost during the rebuild.
 Task<Status> Member::discard(const ChainEpoch& epoch, ObjectId object) {
   if (epoch.row.find(epoch.path[epoch.position])->isNew &&
-      marks.hasServedEarlier(epoch.row.id, epoch.row.verifier))
+      !marks.hasServedUnder(epoch.row.id, epoch.row.verifier))
     if (auto status = co_await setAside(epoch, std::vector(1, object)); !status) co_return status;
   co_return co_await store.discard(object);
 }
@@ -443,9 +444,10 @@ Task<Status> Member::setAside(const ChainEpoch& epoch, std::vector<ObjectId> obj
   const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
   auto linking = store.disk().call([&] { return oss::setAside(directory, files, now); });
   if (const int error = co_await linking; error != 0) {
-    spdlog::error("{}: chain {}: cannot link replicas into {}{}: {}; they stay where they are",
-                  name, chainName(epoch.row.id), directory, kSetAsideDirectory,
-                  std::strerror(error));
+    spdlog::error(
+        "{}: chain {}: cannot link replicas into {}{}: {}; they stay, and a resync waits, until "
+        "you free space there or repair the disk",
+        name, chainName(epoch.row.id), directory, kSetAsideDirectory, std::strerror(error));
     co_return Errno(error);
   }
   if (std::exchange(setAsideIn_[epoch.row.id], epoch.row.epoch) != epoch.row.epoch)

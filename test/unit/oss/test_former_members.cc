@@ -276,6 +276,17 @@ TEST_CASE("a member that returns sets aside what a forced head lacks", "[oss][fo
   CHECK(f.nodes[1]->setAside() == std::set{objectNumber(1).inode.value});
 }
 
+TEST_CASE("a member that has never served sets aside what a forced head lacks", "[oss][former]") {
+  ChainFixture f;
+  f.nodes[1]->isDown = true;
+  f.resync({0, 2}, {3});
+  REQUIRE(f.nodes[3]->stores(1));
+  f.forceFirstWithout(1);
+  f.resync({0}, {3});
+  CHECK_FALSE(f.nodes[3]->stores(1));
+  CHECK(f.nodes[3]->setAside() == std::set{objectNumber(1).inode.value});
+}
+
 TEST_CASE("a former member keeps a replica until it has repaired the members", "[oss][former]") {
   ChainFixture f;
   f.corrupt(0, 1);
