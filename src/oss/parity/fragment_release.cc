@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cerrno>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -20,6 +21,17 @@ namespace trainfs::oss {
 
 namespace {
 
+// An error unless the holder has it sealed, and knows of no damage.
+Task<PeerReply> askHolder(GroupMember& member, ChainEpoch& epoch, uint32_t holder,
+                          PeerRequest request) {
+  std::vector<GroupMember::Call> calls;
+  calls.push_back({.ost = holder, .request = request});
+  auto replies = co_await member.askAll(epoch, std::move(calls));
+  PeerReply& reply = replies.front();
+  if (reply.error == 0 && (!reply.exists() || reply.isDamaged())) reply.error = EIO;
+  co_return std::move(reply);
+}
+
 // It compares stored checksums, so neither side reads more than the last block.
 Task<bool> holderHasSameFragment(GroupMember& member, ChainEpoch& epoch, uint32_t holder,
                                  ObjectId fragment, uint64_t sizeBytes) {
@@ -30,12 +42,9 @@ Task<bool> holderHasSameFragment(GroupMember& member, ChainEpoch& epoch, uint32_
                               .object = fragment,
                               .offsetBytes = first,
                               .lengthBytes = std::min(kFragmentChecksumsMax, blocks - first)};
-    std::vector<GroupMember::Call> calls;
-    calls.push_back({.ost = holder, .request = request});
-    const auto replies = co_await member.askAll(epoch, std::move(calls));
-    const PeerReply& theirs = replies.front();
-    if (theirs.error != 0 || !theirs.exists() || theirs.isDamaged() ||
-        theirs.sizeBytes != sizeBytes || std::ranges::count(theirs.words, kUnknownChecksum) > 0)
+    const PeerReply theirs = co_await askHolder(member, epoch, holder, request);
+    if (theirs.error != 0 || theirs.sizeBytes != sizeBytes ||
+        std::ranges::count(theirs.words, kUnknownChecksum) > 0)
       co_return false;
     const PeerReply own = co_await member.answer(epoch, request);
     if (own.error != 0 || !own.exists() || own.words != theirs.words) co_return false;
@@ -70,7 +79,15 @@ Task<bool> mayReleaseFragment(GroupMember& member, ChainEpoch& epoch, ObjectId f
   const auto own = co_await member.store.stat(fragment);
   if (own && !own->exists) co_return true;  // only its marks remain
   const ChainMember* holder = epoch.row.holderOf(*number);
-  if (own && holder != nullptr) {
+  const auto sealed = member.isSealed(epoch.row.id, fragment);
+  if (holder != nullptr && sealed && !*sealed) {
+    // It may be unfinished, so it cannot be compared. But a repair, or an index that has lost the
+    // seal, leaves a complete one like this.
+    const PeerRequest request{
+        .op = PeerOp::kFragmentChecksums, .flags = kPeerReleases, .object = fragment};
+    const PeerReply theirs = co_await askHolder(member, epoch, holder->ost, request);
+    if (theirs.error == 0) co_return true;
+  } else if (holder != nullptr && own) {
     const bool isSame =
         co_await holderHasSameFragment(member, epoch, holder->ost, fragment, own->sizeBytes);
     if (isSame) co_return true;

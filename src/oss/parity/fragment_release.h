@@ -1,4 +1,4 @@
-// Whether an OST may delete a sealed fragment that the row no longer gives it. Belongs to the
+// Whether an OST may delete a fragment that the row no longer gives it. Belongs to the
 // worker's reactor. docs/design/parity.md#former-members.
 #pragma once
 
@@ -9,7 +9,7 @@
 
 namespace trainfs::oss {
 
-// True only if the present holder confirms that it has the same fragment, or the serving members
+// True only if the present holder confirms that it has the fragment intact, or the serving members
 // confirm that the object is gone. The references outlive the call.
 Task<bool> mayReleaseFragment(GroupMember& member, ChainEpoch& epoch, ObjectId fragment);
 

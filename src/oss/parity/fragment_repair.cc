@@ -220,8 +220,8 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::differingBlocks() {
   co_return blocks;
 }
 
-// Computing parity again reads K times as much. So it does that for one block of the segment, and
-// for the others only if that one is wrong.
+// Computing parity again reads K times as much. So it does that for the suspect blocks and one
+// random block of the segment, and for the others only if one of those is wrong.
 Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
   // During a member move, recover() may return the other member's block unchecked.
   if (isData() || epoch_.row.members.size() != membersOf(group_)) co_return Done{};
@@ -232,23 +232,25 @@ Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
   for (uint64_t block = segment.first; block < segment.end; ++block)
     if ((*own)[block - segment.first] != kNoDataChecksum || !table_->isHole(epoch_.fragment, block))
       candidates.push_back(block);
-  if (candidates.empty()) co_return Done{};
-  const auto suspect = std::ranges::find_if(candidates, [&](uint64_t block) {
+  const auto others = std::partition(candidates.begin(), candidates.end(), [&](uint64_t block) {
     return table_->contradicts(epoch_.fragment, block, (*own)[block - segment.first]);
   });
-  std::swap(candidates.front(), suspect != candidates.end()
-                                    ? *suspect
-                                    : candidates[std::random_device()() % candidates.size()]);
+  size_t checked = others - candidates.begin();
+  if (const size_t left = candidates.size() - checked; left > 0) {
+    std::swap(*others, candidates[checked + (std::random_device()() % left)]);
+    ++checked;
+  }
   std::vector<std::byte> decoded(kBlockBytes);
-  for (const uint64_t block : candidates) {
+  for (size_t i = 0; i < checked; ++i) {
+    const uint64_t block = candidates[i];
     if (auto status = mayContinue(); !status) co_return status;
     const BlockMask got =
         co_await sources_.recover(*table_, block, 1, decoded, /*withFormer=*/false);
     co_await sources_.pace();
-    if (got != 0 && parity::contentChecksum(decoded.data()) != (*own)[block - segment.first])
-      blocks.push_back(block);
-    else if (block == candidates.front())
-      break;
+    if (got == 0 || parity::contentChecksum(decoded.data()) == (*own)[block - segment.first])
+      continue;
+    blocks.push_back(block);
+    checked = candidates.size();
   }
   co_return Done{};
 }

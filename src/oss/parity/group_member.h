@@ -16,6 +16,7 @@
 #include "oss/chain/peer_message.h"
 #include "oss/chain/peer_queries.h"
 #include "oss/store/range_lock.h"
+#include "trainfs/protocol/fragments.h"
 
 namespace trainfs::oss {
 
@@ -24,6 +25,11 @@ using BlockMask = uint32_t;
 
 constexpr bool hasBlock(BlockMask mask, uint64_t index) {
   return ((mask >> index) & 1U) != 0;
+}
+
+// The OST has left the group, or has joined it again with another fragment.
+inline bool isOfEarlierMembership(const ChainEpoch& epoch, const ObjectId& fragment) {
+  return epoch.isFormer || fragmentOf(fragment) != epoch.fragment;
 }
 
 // The `value` of a reply without kPeerExists: a client is still writing the fragment. Such a reply

@@ -212,7 +212,7 @@ Task<PeerReply> Groups::serve(PeerRequest request) {
   if (!epoch || epoch->row.epoch < request.epoch) co_return PeerReply{.error = EAGAIN};
   const bool lists = request.op == PeerOp::kListFragments;
   // An OST offers whatever it still has from an earlier membership.
-  const bool isEarlier = epoch->isFormer || fragmentOf(request.object) != epoch->fragment;
+  const bool isEarlier = isOfEarlierMembership(*epoch, request.object);
   const bool answers =
       lists ? epoch->serves() && epoch->row.epoch == request.epoch : isEarlier || epoch->serves();
   if (epoch->row.verifier != request.verifier || epoch->retired || !answers)
@@ -243,7 +243,7 @@ std::optional<ChainId> Groups::groupOfSealed(const ObjectId& fragment) {
   const auto group = groupOf(fragment);
   if (!group || !*group || !checkSealed(**group, fragment)) return std::nullopt;
   const ChainEpochPtr epoch = find(**group);
-  if (epoch && (epoch->isFormer || fragmentOf(fragment) != epoch->fragment)) return std::nullopt;
+  if (epoch && isOfEarlierMembership(*epoch, fragment)) return std::nullopt;
   return *group;
 }
 

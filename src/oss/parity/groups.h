@@ -127,7 +127,8 @@ class Groups {
   uint64_t version_ = 0;  // of the board
   std::map<ChainId, ChainEpochPtr> groups_;
   std::map<ObjectId, WantedRepair> repairs_;
-  std::set<ChainId> keeping_;  // groups with unconfirmed fragments of an earlier membership
+  // Whether a group has unconfirmed fragments of an earlier membership. No entry: not yet known.
+  std::map<ChainId, bool> keeping_;
   uint32_t repairing_ = 0, tasks_ = 0;
   Permits rebuilding_;  // objects, of all groups
 };

@@ -35,7 +35,8 @@ void Groups::refresh() {
   if (std::exchange(version_, version) == version) return;
   for (const ChainEpochPtr& epoch : member_.board.epochs()) {
     if (!epoch->row.isGroup() || std::exchange(groups_[epoch->row.id], epoch) == epoch) continue;
-    if (epoch->isFormer || (epoch->serves() && keeping_.contains(epoch->row.id)))
+    const auto keeps = keeping_.find(epoch->row.id);
+    if (epoch->isFormer || (epoch->serves() && (keeps == keeping_.end() || keeps->second)))
       start(release(epoch));
     const bool servesRemains =
         epoch->serves() && epoch->row.find(epoch->path[epoch->position])->isNew;
@@ -109,7 +110,7 @@ Task<> Groups::runRepair(ObjectId fragment) {
   const int error = (co_await repair(wanted.group, fragment, std::move(ranges))).errnoOrZero();
   wanted.isRunning = false;
   const ChainEpochPtr epoch = find(wanted.group);
-  const bool isMember = epoch && !epoch->isFormer && fragmentOf(fragment) == epoch->fragment;
+  const bool isMember = epoch && !isOfEarlierMembership(*epoch, fragment);
   if (error != 0 && error != EIO && isMember) {
     wanted.notBefore = std::chrono::steady_clock::now() + wanted.pause;
     wanted.pause = std::min(2 * wanted.pause, kFragmentRetryPauseMax);
@@ -214,22 +215,20 @@ Task<> Groups::release(ChainEpochPtr epoch) {
   co_await awaitQuiet(*epoch);
   for (std::chrono::seconds pause{1}; !epoch->ended;
        pause = std::min(2 * pause, kReleaseRetryPauseMax)) {
-    const Status removed = co_await removeUnneeded(*epoch);
-    if (removed && !epoch->ended) keeping_.erase(epoch->row.id);
-    if (removed) break;
+    if (co_await removeUnneeded(*epoch)) break;
     co_await sleepIn(member_.reactor, *epoch, pause);
   }
 }
 
 // All fragments of a former member, and the earlier ones of a member that has joined again with
-// another fragment. EAGAIN: some sealed ones must stay for now.
+// another fragment. EAGAIN: some must stay for now.
 Task<Status> Groups::removeUnneeded(ChainEpoch& epoch) {
   const LocalChange running(epoch);
   const auto isNeeded = [&](const ObjectId& fragment) {
-    const auto number = fragmentOf(fragment);
-    if (!number) return true;  // a corrupt mark
-    return !epoch.isFormer && number == epoch.fragment;
+    const bool isCorruptMark = !fragmentOf(fragment);
+    return isCorruptMark || !isOfEarlierMembership(epoch, fragment);
   };
+  if (!keeping_[epoch.row.id]) keeping_.erase(epoch.row.id);  // unknown, if this pass is cut short
   Status status = Done{};
   for (const Mark mark : {Mark::kObject, Mark::kSealed, Mark::kOpen, Mark::kOwed}) {
     for (std::optional<ObjectId> after = ObjectId{}; after && !epoch.ended;) {
@@ -249,18 +248,17 @@ Task<Status> Groups::removeUnneeded(ChainEpoch& epoch) {
       if (after) co_await member_.reactor.operate(io_uring_prep_nop);
     }
   }
+  if (status && !epoch.ended) keeping_[epoch.row.id] = false;
   co_return status;
 }
 
 Task<> Groups::removeOne(ChainEpoch& epoch, ObjectId fragment, Status& status, Permits& parallel) {
   const ChainId group = epoch.row.id;
-  const auto sealed = member_.isSealed(group, fragment);
-  bool mayRemove = sealed && !*sealed;
-  if (!mayRemove) mayRemove = co_await mayReleaseFragment(member_, epoch, fragment);
+  const bool mayRemove = co_await mayReleaseFragment(member_, epoch, fragment);
   Status removed = Errno(EAGAIN);
   if (mayRemove && !epoch.ended) removed = co_await member_.destroy(group, fragment);
   if (!removed) status = removed;
-  if (!mayRemove && !epoch.ended && keeping_.insert(group).second)
+  if (!mayRemove && !epoch.ended && !std::exchange(keeping_[group], true))
     spdlog::warn(
         "{}: group {}: keeping fragment {}, and perhaps others, because no member has confirmed an "
         "intact copy; check `tfs health`",

@@ -153,6 +153,9 @@ class GroupFixture final : public PeerLinks {
     change.object = id(i);
     const Status changed = holder(i).index.changeAndWait({std::move(change)});
     REQUIRE(changed.ok());
+    restart(i);
+  }
+  void restart(uint32_t i) {
     holder(i).board.resignAll();
     runUntil([&] { return holder(i).groups.idle() && calls_ == 0; });
     const auto disk = holder(i).directory;
@@ -169,15 +172,19 @@ class GroupFixture final : public PeerLinks {
                      .record = {.version = 1, .sizeBytes = fragments[i].size()},
                      .chunks = {{0, {}}}});
   }
+  void changeMarks(uint32_t i, ObjectId fragment, const std::vector<Mark>& added,
+                   const std::vector<Mark>& erased) {
+    ChainMarks marks(reactor_, holder(i).index);
+    REQUIRE(wait(marks.change(kTestGroup, fragment, added, erased)).ok());
+  }
   // As after a rebuild of the index, which may replay the open mark from the mark log.
   void loseSeal(uint32_t i, bool isOpenAgain) {
-    ChainMarks marks(reactor_, holder(i).index);
     std::vector<Mark> added, erased{Mark::kSealed};
     if (isOpenAgain)
       added.push_back(Mark::kOpen);
     else
       erased.push_back(Mark::kObject);
-    REQUIRE(wait(marks.change(kTestGroup, id(i), added, erased)).ok());
+    changeMarks(i, id(i), added, erased);
     makeOld(i);
   }
   void makeOld(uint32_t i) const {

@@ -89,6 +89,45 @@ TEST_CASE("a former member deletes a fragment when its object is gone", "[oss][p
   CHECK_FALSE(f.nodes[0]->store.hasFile(GroupFixture::id(0)));
 }
 
+TEST_CASE("a former member needs a confirmation for an unsealed fragment too", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.corrupt(2, 1);
+  f.corrupt(3, 1);
+  f.loseSeal(1, /*isOpenAgain=*/true);
+  f.row.members[1] = {
+      .ost = kSpareOst, .state = MemberState::kSyncing, .isNew = true, .fragment = 1};
+  f.nextEpoch();
+  f.runUntil([&] { return !f.holder(1).board.reports().empty(); });
+  f.row.members[1] = {
+      .ost = kSpareOst, .state = MemberState::kServing, .complete = true, .fragment = 1};
+  f.row.former = {1};
+  f.nextEpoch();
+  GroupFixture::Node& former = *f.nodes[1];
+  f.runUntil([&] { return f.releaseRequests >= 4 || former.groups.idle(); });
+  REQUIRE(former.store.hasFile(GroupFixture::id(1)));
+  f.corrupt(2, 1);  // as it was
+  CHECK(f.repair(1).ok());
+  f.runUntil([&] { return former.groups.idle(); });
+  CHECK_FALSE(former.store.hasFile(GroupFixture::id(1)));
+}
+
+TEST_CASE("a member releases its earlier fragment after a restart", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  const auto sums = sumsOf(0, f.fragments[1]);
+  GroupFixture::Node& node = f.holder(0);
+  const ObjectId earlier = GroupFixture::id(1);
+  const std::atomic<bool> ended{false};
+  REQUIRE(f.wait(node.store.write(earlier, 0, f.fragments[1], sums.data(), Admission(ended))).ok());
+  REQUIRE(f.wait(node.store.sync(earlier)).ok());
+  f.changeMarks(0, earlier, {Mark::kObject, Mark::kSealed}, {});
+  f.restart(0);
+  f.runUntil([&] { return f.holder(0).groups.idle(); });
+  CHECK_FALSE(f.holder(0).store.hasFile(earlier));
+  CHECK(f.readsRight(0, 0));
+}
+
 TEST_CASE("damage to fragments is judged by block", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();
@@ -247,6 +286,17 @@ TEST_CASE("a rebuild keeps the bytes that no table can confirm", "[oss][parity]"
   CHECK(f.readsRight(0, 0));
 }
 
+TEST_CASE("a fragment without a seal and without any table keeps its bytes", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.destroy(4);
+  f.destroy(5);
+  f.loseSeal(0, /*isOpenAgain=*/false);
+  CHECK(f.repair(0).errnoOrZero() == EIO);
+  CHECK_FALSE(f.readsRight(0, 0));
+  CHECK(f.hasRightFile(0));
+}
+
 TEST_CASE("the operator's word does not vouch for a fragment", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();
@@ -292,6 +342,23 @@ TEST_CASE("a scrub repairs wrong parity that matches its own checksums", "[oss][
   REQUIRE_FALSE(f.readsRight(4, 4));
   CHECK(f.compare(4).ok());
   CHECK(f.readsRight(4, 4));
+}
+
+TEST_CASE("a row beyond repair does not end the scrub of parity", "[oss][parity]") {
+  GroupFixture f;
+  const Bytes zeros(2 * kBlockBytes);
+  const auto sums = sumsOf(0, zeros);
+  const std::atomic<bool> ended{false};
+  const auto written = f.wait(f.nodes[4]->groups.write(kTestGroup, GroupFixture::id(4), 0, zeros,
+                                                       sums.data(), Admission(ended)));
+  REQUIRE(written.ok());
+  f.sealAll();
+  f.corrupt(0, 0);
+  f.corrupt(1, 0);
+  CHECK(f.compare(4).ok());
+  const Bytes file = f.fileOf(4);
+  const auto second = [](const Bytes& all) { return std::span(all).subspan(kBlockBytes); };
+  CHECK(std::ranges::equal(second(file), second(f.fragments[4])));
 }
 
 TEST_CASE("the data fragments decide between tables that differ", "[oss][parity]") {
