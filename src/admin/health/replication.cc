@@ -132,7 +132,9 @@ void ReplicationDiagnosis::checkRebuildSpace() {
   add(summary_.pending() != 0 ? Severity::kDegraded : Severity::kNotice, "rebuild_lacks_space",
       "a rebuild waits for free space on " + ostList(full),
       "the missing " + parts() + " are not restored; the remaining space is reserved for jobs",
-      "remove files or add OSTs, and the rebuild continues by itself; see: tfs df -h " + source_);
+      "remove files or add OSTs, and the rebuild continues by itself; an OST's directory set-aside "
+      "may hold space too (trainfs-oss(8)); see: tfs df -h " +
+          source_);
 }
 
 void ReplicationDiagnosis::checkScrub() {
