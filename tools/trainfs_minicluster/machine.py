@@ -157,6 +157,23 @@ def end_processes(pids: Iterable[int], sig: int, meanwhile: Callable[[], None] =
     return late
 
 
+def namespaces_of(process: str = "self") -> str:
+    """Names its mount namespace and its network namespace, without a space."""
+    return ",".join(os.readlink(f"/proc/{process}/ns/{kind}") for kind in ("mnt", "net"))
+
+
+def roots_on_this_network() -> dict[str, str]:
+    """Maps the namespaces_of() processes that share our ports to a path that shows their mounts."""
+    network = os.readlink("/proc/self/ns/net")
+    roots: dict[str, str] = {}
+    # The oldest process of a namespace is the least likely to exit before the path is used.
+    for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=lambda pid: int(start_time(int(pid)) or 0)):
+        with contextlib.suppress(OSError):
+            if (namespaces := namespaces_of(pid)).endswith(network):
+                roots.setdefault(namespaces, f"/proc/{pid}/root")
+    return {**roots, namespaces_of(): ""}
+
+
 def mounts_at(path: str) -> int:
     """Returns how many file systems are mounted at `path`."""
     escaped = path.replace("\\", "\\134").replace(" ", "\\040").replace("\t", "\\011").replace("\n", "\\012")
