@@ -102,15 +102,17 @@ class Cluster:
         return json.loads(self.tfs(*arguments, "--json", **options))
 
     def insist(self, *arguments, **options):
-        """Repeats a command until the cluster is able to carry it out."""
+        """Repeats a command until the cluster is able to carry it out. Returns its output."""
+        outputs = []
 
         def problem():
             try:
-                self.tfs(*arguments, **options)
+                outputs.append(self.tfs(*arguments, **options))
             except CommandFailed as failure:
                 return str(failure)
 
         wait_until_none(problem)
+        return outputs[0]
 
     def await_health(self):
         self.tfs("health", "--wait", TIMEOUT_SECONDS)

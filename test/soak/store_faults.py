@@ -2,11 +2,12 @@
 
 import contextlib
 import errno
+import json
 import shutil
 
 import disk_damage
 
-from .base import TIMEOUT_SECONDS, execute
+from .base import TIMEOUT_SECONDS, execute, wait_until_none
 from .disk_faults import DiskFault
 
 
@@ -103,11 +104,36 @@ class OstFault(StoreFault):
             store, image = self.cluster.dir / self.ost, self.run.dir / "ost-image"
             with self.cluster.frozen(self.ost):  # The MDS refuses an image from before a restart.
                 disk_damage.copy_store(store, image)
+            self.chains_before = self.own_chains()
             self.stop_and_damage(self.ost, store, image, disk_damage.INDEX_FILES, self.faults)
             yield
+            self.stay_down()
             self.cluster.start(self.ost)
 
+    def stay_down(self):
+        """Returns when the OSS is to start again."""
+
+    def chains(self) -> list[dict]:
+        return json.loads(self.cluster.insist("chain", "list", "--all", "--json"))["chains"]
+
+    def own_chains(self) -> set[str]:
+        index = self.cluster.osts.index(self.ost)
+        return {chain["chain"] for chain in self.chains() if any(each["ost"] == index for each in chain["members"])}
+
+    def remove_leftovers(self):
+        """If the OST was replaced in a chain, only fsck knows of its unmarked replicas of removed files."""
+
+        def unhealthy():
+            return ", ".join(f"{row['chain']} is {row['state']}" for row in self.chains() if row["state"] != "healthy")
+
+        wait_until_none(unhealthy)
+        if left := self.chains_before - self.own_chains():
+            self.say(f"{self.ost} has left {len(left)} chains")
+            self.cluster.insist("fsck", "--repair", statuses=(0, errno.EUCLEAN))
+            self.cluster.insist("scrub", "start", "--wait", self.cluster.osts.index(self.ost))
+
     def recover(self):
+        self.remove_leftovers()
         self.scrub(self.ost)  # It reads every record of the index.
         self.cluster.await_health()
 
@@ -116,6 +142,17 @@ class DamagedIndex(OstFault):
     """An OSS returns with a damaged or old file in its index."""
 
     faults = disk_damage.FILE_FAULTS
+
+
+class DamagedIndexAndRebuild(OstFault):
+    """The same, but the OSS returns only when another OST has replaced it in some chain."""
+
+    faults = disk_damage.FILE_FAULTS
+    osts_min = 5  # one to rebuild on, while another drains
+
+    def stay_down(self):
+        if before := self.chains_before:
+            wait_until_none(lambda: before <= self.own_chains() and f"{self.ost} is still in all its chains")
 
 
 class RestoredOst(OstFault):
@@ -131,8 +168,10 @@ class TwoBadDisks(DiskFault):
 
     def perform(self):
         families = self.random.sample((MdtFault, OstFault), 2)
-        first, second = (self.random.choice(family.kinds())(self.run, self.random) for family in families)
+        kinds = ([kind for kind in family.kinds() if kind.osts_min <= len(self.cluster.osts)] for family in families)
+        first, second = (self.random.choice(each)(self.run, self.random) for each in kinds)
         with first.outage(), second.outage():
             self.last(f"{first.name} overlaps {second.name}")
-        first.recover()
-        second.recover()
+        # The OST comes first, because its leftovers degrade health.
+        for fault in sorted((first, second), key=lambda fault: isinstance(fault, MdtFault)):
+            fault.recover()

@@ -264,6 +264,13 @@ Task<Status> ChainMarks::setDamaged(ChainId chain, ObjectId object, bool isDamag
   co_return co_await marking;
 }
 
+Task<Status> ChainMarks::add(Mark mark, ChainId chain, std::span<const ObjectId> objects) {
+  if (objects.empty()) co_return Done{};
+  IndexChange change{.object = objects.front()};
+  for (const auto& object : objects) change.addKeys.push_back(markKey(mark, chain, object));
+  co_return co_await commit(std::move(change));
+}
+
 Task<Status> ChainMarks::erase(Mark mark, ChainId chain, std::span<const ObjectId> objects) {
   if (objects.empty()) co_return Done{};
   IndexChange change{.object = objects.front()};

@@ -55,6 +55,7 @@ class ChainMarks {
   Task<Status> open(ChainId chain, ObjectId object);
   Task<Status> settle(const ChainRow& row, ObjectId object, bool exists,
                       std::chrono::milliseconds mayWait);
+  Task<Status> add(Mark mark, ChainId chain, std::span<const ObjectId> objects);
   Task<Status> erase(Mark mark, ChainId chain, std::span<const ObjectId> objects);
   Task<Status> change(ChainId chain, ObjectId object, std::vector<Mark> added,
                       std::vector<Mark> erased);

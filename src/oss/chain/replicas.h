@@ -125,6 +125,8 @@ class Replicas {
   Task<Status> erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after);
   struct MemberMarks;
   Task<Result<MemberMarks>> listOnMembers(ChainEpoch& epoch, Mark mark, ObjectId after);
+  Task<> restoreMarks(ChainEpoch& epoch);
+  Task<Status> restorePage(ChainEpoch& epoch, std::optional<ObjectId>& after);
   Task<Result<bool>> equalsMembers(ChainEpoch& epoch, ObjectId object);
   Task<Status> releasePage(ChainEpoch& epoch, std::optional<ObjectId>& after, bool& keepsSome);
   Task<> eraseServedMark(ChainEpoch& epoch);

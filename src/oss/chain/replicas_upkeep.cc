@@ -61,6 +61,7 @@ Task<> Replicas::cleanUp(ChainEpochPtr epoch) {
     co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
   co_await eraseMarks(*epoch, Mark::kOwed);
   if (!epoch->isFormer) co_return;
+  if (member_.index.hasLostRecords() && epoch->row.isRedundant()) co_await restoreMarks(*epoch);
   for (std::chrono::seconds pause{1}; !epoch->ended;
        pause = std::min(2 * pause, kReleaseRetryPauseMax)) {
     const Status deleted = co_await deleteReplicas(*epoch);
@@ -144,6 +145,32 @@ Task<Result<Replicas::MemberMarks>> Replicas::listOnMembers(ChainEpoch& epoch, M
     marks.last = earlierEnd(marks.last, page.last);
   }
   co_return marks;
+}
+
+// No resync restores the marks that the index of a former member has lost. Its replicas would stay
+// for ever, and pass for single copies. An object that a member lists belongs to no other chain.
+Task<> Replicas::restoreMarks(ChainEpoch& epoch) {
+  std::chrono::seconds pause{1};
+  for (std::optional<ObjectId> after = ObjectId{}; after && !epoch.ended;) {
+    if (co_await restorePage(epoch, after)) continue;
+    co_await sleepIn(member_.reactor, epoch, pause);
+    pause = std::min(2 * pause, kReleaseRetryPauseMax);
+  }
+  ++epoch.workersMarked;
+}
+
+Task<Status> Replicas::restorePage(ChainEpoch& epoch, std::optional<ObjectId>& after) {
+  const auto present = co_await listOnMembers(epoch, Mark::kObject, after.value_or(ObjectId{}));
+  if (!present) co_return present.error();
+  const LocalChange running(epoch);
+  if (epoch.ended) co_return Errno(ESTALE);
+  std::vector<ObjectId> objects;
+  for (const auto& [object, members] : present->members)
+    // One member's corrupt mark must not claim a single copy.
+    if (members == epoch.serving && member_.store.hasRecord(object)) objects.push_back(object);
+  const Status added = co_await member_.marks.add(Mark::kObject, epoch.row.id, objects);
+  if (added) after = present->last;
+  co_return added;
 }
 
 // False also if this OST cannot load its own replica.

@@ -258,17 +258,19 @@ bool ScrubPass::awaitRetry(std::optional<ChainId> chain, Clock::time_point& dead
 }
 
 // Without MDT0's lease, the OST neither knows its chains nor can repair. Nor can it on a failed
-// disk. A replica that has lost its mark would pass for a single copy until its resync. Returns
-// whether it waited.
+// disk. A replica that has lost its mark would pass for a single copy until its resync, or
+// until a former member has that mark back. Returns whether it waited.
 bool ScrubPass::awaitLease() {
-  const auto isNewMember = [&](const ChainEpochPtr& epoch) {
+  const auto mayLackMarks = [&](const ChainEpochPtr& epoch) {
+    if (epoch->isFormer && !epoch->row.isGroup())
+      return epoch->row.isRedundant() && epoch->workersMarked < workers_.size();
     const ChainMember* member = epoch->row.find(ost_.target.index);
     return member != nullptr && member->isNew;
   };
   const auto mustWait = [&] {
     return !ost_.leases[0].holds() || ost_.disk.failed || ost_.index->isDamaged() ||
            (ost_.index->hasLostRecords() && Clock::now() < resyncDeadline_ &&
-            std::ranges::any_of(ost_.chains.epochs(), isNewMember));
+            std::ranges::any_of(ost_.chains.epochs(), mayLackMarks));
   };
   bool waited = false;
   for (; mustWait(); waited = true) pause(kPoll);

@@ -62,6 +62,9 @@ struct ChainEpoch {
   // Grows whenever each worker should check its damaged replicas. A member may have returned.
   std::atomic<uint32_t> checksWanted{row.allServe() ? 1U : 0U};
 
+  // Of a former member whose index has lost records: the workers that have their marks back.
+  std::atomic<uint32_t> workersMarked{0};
+
   // This OST's resync, summed over the workers.
   const Instant begun = std::chrono::steady_clock::now();
   std::atomic<Instant> lastProgress{begun};
