@@ -27,6 +27,13 @@ bool WriteView::mayGrowFile(uint64_t endBytes) const {
   return !inode_.isCached() || endBytes > inode_.present().sizeBytes;
 }
 
+// The present size leaves out a write that was sent before this client knew of a truncation, even
+// if that truncation came first.
+uint64_t WriteView::endOfWritten(uint64_t endBytes) const {
+  const MutexLock lock(inode_.mutex);
+  return inode_.overtaken() ? endBytes : std::min(endBytes, inode_.present().sizeBytes);
+}
+
 bool WriteView::beginOnMdt(const WriteOp& op) {
   const MutexLock lock(inode_.mutex);
   inode_.allocation.noteSeek(op.offsetBytes, inode_.present().sizeBytes);

@@ -7,7 +7,6 @@
 #include <ranges>
 #include <utility>
 
-#include "client/cache/attribute_view.h"
 #include "client/cache/handle_view.h"
 #include "client/cache/write_view.h"
 
@@ -196,8 +195,7 @@ Task<Result<size_t>> RangeBatch::writePiece(const Piece& piece, bool shields) {
 
   UpperCache& upper = call_->client().upperCache();
   if (written && mayGrow && HandleView(inode).isMappable()) {
-    const uint64_t sizeBytes =
-        std::min(piece.bytes.offsetBytes + *written, AttributeView(inode).present().sizeBytes);
+    const uint64_t sizeBytes = WriteView(inode).endOfWritten(piece.bytes.offsetBytes + *written);
     co_await awaitCallback([&upper, id = inode.id, sizeBytes](auto done) {
       upper.extend(id, sizeBytes, std::move(done));
     });

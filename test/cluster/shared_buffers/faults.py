@@ -3,6 +3,7 @@
 import contextlib
 import fcntl
 import glob
+import mmap
 import os
 import signal
 import struct
@@ -154,6 +155,23 @@ def timeout():
             buffer.memory[:] = POISON
     until(lambda: error_of(os.pread, file, SIZE, 0) is None, "the OST is back")
     assert all(buffer.memory == POISON for buffer in buffers)
+
+
+def truncated():
+    """The client learns of an earlier truncation while its write is in flight. A mapping must see that write."""
+    buffer, scratch = SharedBuffer(MIB), os.memfd_create("scratch")
+    buffer.memory[:] = DATA[:MIB]
+    writer = os.open("other/file", os.O_WRONLY)  # It keeps this mount from getting the delegation.
+    with mmap.mmap(file, SIZE, prot=mmap.PROT_READ) as mapped, memoryview(mapped) as memory:
+        for _ in range(3):
+            os.pwrite(file, b"x", 0)
+            os.ftruncate(writer, 4096)
+            with stopped(oss):
+                write = sent(lambda: pool.submit(buffer.write, file, [(0, MIB, 0)]))
+                os.setxattr(file, "user.a", b"1")  # Its reply has the attributes.
+            assert write.result(HANG_SECONDS) == [MIB]
+            os.pwrite(scratch, memory[MIB - 100 : MIB], 0)  # EFAULT instead of SIGBUS
+            assert os.pread(scratch, 100, 0) == DATA[MIB - 100 : MIB]
 
 
 globals()[case]()

@@ -1,5 +1,6 @@
 # No receive writes into a shared buffer after its call has ended: not if the caller is killed, the client is killed
 # or restarted, the connection is aborted, or a soft mount times out. Calls that can go on do so.
+# A write that waits for the OST while the client learns of a truncation still raises the size in the kernel.
 # Old kernel: before Linux 6.10 it cannot resend a request
 # Sanitized: the client works in the memory of other processes
 # shellcheck source=test/cluster/lib.sh
@@ -26,6 +27,7 @@ check() {
     mnt=$WORK/aborted
     mount_by_hand "$mount_options" "$mnt"
   fi
+  [ "$1" != truncated ] || minicluster mount "$WORK/other"
   python3 "$ROOT/test/cluster/shared_buffers/faults.py" "${1%%_*}" "$mnt" "$(minicluster pid ost0)"
 }
-side_by_side check killed killed_over_uring restart crash crash_without_resend abort timeout
+side_by_side check killed killed_over_uring restart crash crash_without_resend abort timeout truncated
