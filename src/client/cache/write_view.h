@@ -28,7 +28,8 @@ class WriteView : InodeView {
   bool takeRoom(FileRange range, QuotaRooms& rooms);
   // Without the delegation the size can be too large: another client may have truncated the file.
   bool mayGrowFile(uint64_t endBytes) const;
-  // How far a finished write with that end reaches, after any later truncation that is known here.
+  // How far a finished write with that end reaches. It can be too far if another client has
+  // truncated the file.
   uint64_t endOfWritten(uint64_t endBytes) const;
   // Returns true if the write clears a set-ID bit.
   bool beginOnMdt(const WriteOp& op);

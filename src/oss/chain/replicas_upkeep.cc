@@ -150,6 +150,7 @@ Task<Result<Replicas::MemberMarks>> Replicas::listOnMembers(ChainEpoch& epoch, M
 // No resync restores the marks that the index of a former member has lost. Its replicas would stay
 // for ever, and pass for single copies. An object that a member lists belongs to no other chain.
 Task<> Replicas::restoreMarks(ChainEpoch& epoch) {
+  if (!epoch.ended) keeping_.try_emplace(epoch.row.id, false);  // the scrubber then skips them
   std::chrono::seconds pause{1};
   for (std::optional<ObjectId> after = ObjectId{}; after && !epoch.ended;) {
     if (co_await restorePage(epoch, after)) continue;

@@ -262,8 +262,7 @@ bool ScrubPass::awaitRetry(std::optional<ChainId> chain, Clock::time_point& dead
 // until a former member has that mark back. Returns whether it waited.
 bool ScrubPass::awaitLease() {
   const auto mayLackMarks = [&](const ChainEpochPtr& epoch) {
-    if (epoch->isFormer && !epoch->row.isGroup())
-      return epoch->row.isRedundant() && epoch->workersMarked < workers_.size();
+    if (epoch->isFormer && !epoch->row.isGroup()) return epoch->workersMarked < workers_.size();
     const ChainMember* member = epoch->row.find(ost_.target.index);
     return member != nullptr && member->isNew;
   };
