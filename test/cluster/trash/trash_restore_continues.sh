@@ -46,6 +46,18 @@ rm -r "$tree/b"
 trash_tfs=user_tfs expect "0 301 1" outcome restore "$tree/b"
 equals "$tree/b" before
 
+echo "-- the only reply is lost"
+cc -shared -fPIC -o lost_restore_reply.so "$ROOT/test/lib/preload/lost_restore_reply.c" -ldl
+restore_after() { # COMMAND: it runs before the repeated step.
+  rm -r "$mnt/small"
+  BEFORE_REPEAT=$1 LD_PRELOAD=$WORK/lost_restore_reply.so "$tfs" trash restore "$mnt/small"
+}
+mkdir "$mnt/small"
+touch "$mnt/small/file"
+restore_after "touch repeated"
+[ -e repeated ] || fail "no reply was lost"
+fails_with "has expired or was purged" restore_after "$tfs trash empty $mnt/small"
+
 echo "-- interruptions"
 # Half of the names in a striped directory take a cross-MDT transaction each, so the full form needs many steps.
 tree=$mnt/tree

@@ -2,6 +2,8 @@
 //
 // It revokes no write grants, unlike `tfs clone`. A grant from before the removal reaches only the
 // restored file, which its holder could write already.
+#include <dirent.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
@@ -42,11 +44,14 @@ class TrashRestore {
     TrashRequest restoring = request_;
     restoring.to = to;
     // A tree that is back may lack parts, and the report of the first restore may have been lost.
-    const auto outcome = options_.isDryRun ? TrashOutcome{chosen->counts, TrashNotices(), Failure()}
-                                           : changeTrash(place_, TrashVerb::kRestore, restoring);
+    auto outcome = options_.isDryRun ? TrashOutcome{chosen->counts, TrashNotices(), Failure()}
+                                     : changeTrash(place_, TrashVerb::kRestore, restoring);
     const bool isSilent =
         entriesIn(outcome.done) == 0 && outcome.notices.count() == 0 && !outcome.failure;
     if (isSilent && !isBack && !hasLostOnlyReplies(*chosen, target)) failForNothing();
+    // Only the record of a directory shows whether an earlier step has restored all of it.
+    if (isSilent && chosen->type == DT_DIR && !sumUpTrash(place_, request_))
+      outcome.notices.add({.kind = TrashNotice::kExpired, .path = chosen->path});
     // One removal can have several versions of a name.
     if (!outcome.failure && outcome.notices.count() == 0 &&
         entriesIn(outcome.done) < entriesIn(chosen->counts))
