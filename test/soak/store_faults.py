@@ -121,14 +121,16 @@ class OstFault(StoreFault):
         return {chain["chain"] for chain in self.chains() if any(each["ost"] == index for each in chain["members"])}
 
     def remove_leftovers(self):
-        """If the OST was replaced in a chain, only fsck knows of its unmarked replicas of removed files."""
+        """Only fsck knows of the fragments that an old image brings back, and of the unmarked replicas of removed
+        files in the chains that have replaced the OST."""
 
         def unhealthy():
             return ", ".join(f"{row['chain']} is {row['state']}" for row in self.chains() if row["state"] != "healthy")
 
         wait_until_none(unhealthy)
-        if left := self.chains_before - self.own_chains():
-            self.say(f"{self.ost} has left {len(left)} chains")
+        left = self.chains_before - self.own_chains()
+        if left or any(row.get("parity") for row in self.chains()):
+            self.say(f"{self.ost} has left {len(left)} chains; fsck removes its leftovers")
             self.cluster.insist("fsck", "--repair", statuses=(0, errno.EUCLEAN))
             self.cluster.insist("scrub", "start", "--wait", self.cluster.osts.index(self.ost))
 
