@@ -1,5 +1,6 @@
 """What must hold after the load. The checks run in the order of ALL."""
 
+import errno
 import json
 import re
 import shutil
@@ -117,12 +118,22 @@ def new_times_are_right(run):
                     raise Failure(f"a time of the new file {path} is off by {found - began:.0f} s")
 
 
+def _has_only_zeros(path):
+    """The bucket's owner may have destroyed a released file. The check of linked files has judged that."""
+    try:
+        return not path.read_bytes().strip(b"\0")
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        return False
+
+
 def _overestimates(top):
     """The sums by which `st_blocks` can be too high. It counts all of a file that was emptied and then extended."""
     sums, files = {0}, {each.lstat().st_ino: each for each in Path(top).rglob("*") if not each.is_symlink()}
     for path in filter(Path.is_file, files.values()):
         status = path.stat()
-        if 0 < status.st_size <= 512 * status.st_blocks and not path.read_bytes().strip(b"\0"):
+        if 0 < status.st_size <= 512 * status.st_blocks and _has_only_zeros(path):
             sums |= {each + 512 * status.st_blocks for each in sums}
     return sums
 
