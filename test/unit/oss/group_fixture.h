@@ -122,9 +122,10 @@ class GroupFixture final : public PeerLinks {
   }
 
   static ObjectId id(uint32_t fragment) { return fragmentId(objectNumber(7), fragment); }
-  int write(uint32_t i) {
-    const auto sums = sumsOf(0, fragments[i]);
-    return wait(nodes[i]->groups.write(kTestGroup, id(i), 0, fragments[i], sums.data(),
+  int write(uint32_t i) { return write(i, fragments[i]); }
+  int write(uint32_t i, const Bytes& data) {
+    const auto checksums = sumsOf(0, data);
+    return wait(nodes[i]->groups.write(kTestGroup, id(i), 0, data, checksums.data(),
                                        lease_.admission()))
         .errnoOrZero();
   }

@@ -115,11 +115,12 @@ TEST_CASE("a former member needs a confirmation for an unsealed fragment too", "
 TEST_CASE("a member releases its earlier fragment after a restart", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();
-  const auto sums = sumsOf(0, f.fragments[1]);
+  const auto checksums = sumsOf(0, f.fragments[1]);
   GroupFixture::Node& node = f.holder(0);
   const ObjectId earlier = GroupFixture::id(1);
   const std::atomic<bool> ended{false};
-  REQUIRE(f.wait(node.store.write(earlier, 0, f.fragments[1], sums.data(), Admission(ended))).ok());
+  REQUIRE(f.wait(node.store.write(earlier, 0, f.fragments[1], checksums.data(), Admission(ended)))
+              .ok());
   REQUIRE(f.wait(node.store.sync(earlier)).ok());
   f.changeMarks(0, earlier, {Mark::kObject, Mark::kSealed}, {});
   f.restart(0);
@@ -235,12 +236,9 @@ TEST_CASE("an OST that joins again with another fragment offers the old one", "[
 
 TEST_CASE("a block that contradicts the table fails until it is decoded", "[oss][parity]") {
   GroupFixture f;
-  const Bytes wrong(kBlockBytes, std::byte{1});
-  const auto sums = sumsOf(0, wrong);
-  const std::atomic<bool> ended{false};
   const ObjectId fragment = GroupFixture::id(0);
   Groups& groups = f.nodes[0]->groups;
-  REQUIRE(f.wait(groups.write(kTestGroup, fragment, 0, wrong, sums.data(), Admission(ended))).ok());
+  REQUIRE(f.write(0, Bytes(kBlockBytes, std::byte{1})) == 0);
   f.sealAll();
   f.setState({1, 2}, MemberState::kOffline);
   CHECK(f.wait(groups.compare(kTestGroup, fragment)).errnoOrZero() == EAGAIN);
@@ -333,11 +331,7 @@ TEST_CASE("a scrub reports an object with too few fragments", "[oss][parity]") {
 TEST_CASE("a scrub repairs wrong parity that matches its own checksums", "[oss][parity]") {
   GroupFixture f;
   const auto other = std::span(f.fragments[5]).first(kMiB);
-  const auto sums = sumsOf(0, Bytes(other.begin(), other.end()));
-  const std::atomic<bool> ended{false};
-  const auto written = f.wait(f.nodes[4]->groups.write(kTestGroup, GroupFixture::id(4), 0, other,
-                                                       sums.data(), Admission(ended)));
-  REQUIRE(written.ok());
+  REQUIRE(f.write(4, Bytes(other.begin(), other.end())) == 0);
   f.sealAll();
   REQUIRE_FALSE(f.readsRight(4, 4));
   CHECK(f.compare(4).ok());
@@ -346,12 +340,7 @@ TEST_CASE("a scrub repairs wrong parity that matches its own checksums", "[oss][
 
 TEST_CASE("a row beyond repair does not end the scrub of parity", "[oss][parity]") {
   GroupFixture f;
-  const Bytes zeros(2 * kBlockBytes);
-  const auto sums = sumsOf(0, zeros);
-  const std::atomic<bool> ended{false};
-  const auto written = f.wait(f.nodes[4]->groups.write(kTestGroup, GroupFixture::id(4), 0, zeros,
-                                                       sums.data(), Admission(ended)));
-  REQUIRE(written.ok());
+  REQUIRE(f.write(4, Bytes(2 * kBlockBytes)) == 0);
   f.sealAll();
   f.corrupt(0, 0);
   f.corrupt(1, 0);
