@@ -231,7 +231,7 @@ Task<Status> Replicas::releasePage(ChainEpoch& epoch, std::optional<ObjectId>& a
   co_return Done{};
 }
 
-// EAGAIN: some replicas must stay for now.
+// EAGAIN: some replicas stay, and the caller tries again.
 Task<Status> Replicas::deleteReplicas(ChainEpoch& epoch) {
   bool keepsSome = false;
   for (std::optional<ObjectId> after = ObjectId{}; after;)

@@ -221,7 +221,7 @@ Task<> Groups::release(ChainEpochPtr epoch) {
 }
 
 // All fragments of a former member, and the earlier ones of a member that has joined again with
-// another fragment. EAGAIN: some must stay for now.
+// another fragment. EAGAIN: some stay, and a later pass tries again.
 Task<Status> Groups::removeUnneeded(ChainEpoch& epoch) {
   const LocalChange running(epoch);
   const auto isNeeded = [&](const ObjectId& fragment) {
