@@ -101,6 +101,8 @@ os.mkdir(f"{writer}/files")
 for name, data in enumerate(files := [large[-1], large[-1][: 2 * MIB]]):
     with open(f"{writer}/files/{name}", "wb") as file:
         file.write(data)
+    # The writer reports its close a moment later. Until then, no other mount streams the file.
+    until(lambda path=f"{mount}/files/{name}": is_streamed(path), "the file has no writer")
 assert shared_bytes(FileDataset(f"{mount}/files"), files, "data") == sum(map(len, files))
 os.environ["TRAINFS_SHARED_BUFFERS"] = "never"
 assert shared_bytes(TarDataset(f"{mount}/large"), large) == 0
