@@ -142,7 +142,8 @@ Task<> Clients::serveChange(Server& server, ChangePtr change, uint32_t attempt, 
   if (allowed) object.history.begin(start, change->number, change->values);
   const auto result = co_await server.workerFor(object.id).replicas.change(
       {object.chain, epoch}, request, oss::Admission(change->fenced));
-  const int error = result.errnoOrZero();
+  const bool mustWait = change->op == oss::PeerOp::kDestroy && result.errnoOrZero() == EROFS;
+  const int error = mustWait ? EAGAIN : result.errnoOrZero();
   const bool didNothing = error == EAGAIN || (error != 0 && world_.now() == began);
   if (!didNothing)
     world_.trace("OST %u answers change %u in epoch %u: %s", server.node.ost, change->number, epoch,

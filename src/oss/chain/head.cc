@@ -211,9 +211,11 @@ Task<Result<bool>> Head::change(PeerRequest request, Admission caller) {
   const bool writes = request.op == PeerOp::kWrite;
   if (writes && request.offsetBytes + request.lengthBytes > kReplicaBytesMax)
     co_return Errno(EFBIG);
-  // An unreadable object can keep members from finishing their resync, so it must be removable.
+  // An object that keeps members from finishing their resync must be removable. Others wait,
+  // because their activation would make those members incomplete.
   const bool destroys = request.op == PeerOp::kDestroy;
-  if (!epoch_->row.isWritable() && !(destroys && epoch_->hasSyncing())) co_return Errno(EAGAIN);
+  if (!epoch_->row.isWritable() && !(destroys && stuck_.contains(object)))
+    co_return Errno(destroys ? EROFS : EAGAIN);
   std::shared_ptr<void> withoutVotes;
   if (auto status = co_await prepare(object, true); !status) {
     const bool isStuck = status.error() == Errno(EIO) || status.error() == Errno(ENOSPC);

@@ -48,7 +48,8 @@ class Head : public std::enable_shared_from_this<Head> {
   bool isCurrent() const { return !epoch_->ended && member_.lease.holds(); }
 
   // A write, punch, sync, cut or destroy on all members. `caller` is checked right before the
-  // change. Returns whether the object exists.
+  // change. Returns whether the object exists. EROFS: too few members serve to destroy it; the
+  // chain may still destroy another object.
   Task<Result<bool>> change(PeerRequest request, Admission caller);
 
   // One step of a clone on all members. `request` is a kClone without its words. Returns the offset
@@ -164,6 +165,7 @@ class Head : public std::enable_shared_from_this<Head> {
   const Instant started_ = std::chrono::steady_clock::now();
   bool peered_ = false;
   std::set<ObjectId> openAtPeering_;  // on any member, for the resync
+  std::set<ObjectId> stuck_;          // the first ones that the resync cannot make equal
   std::unordered_map<ObjectId, std::weak_ptr<RangeLocks>> locks_;
   std::unordered_map<ObjectId, Open> open_;
   std::list<ObjectId> queue_;  // of open_, least recently changed first

@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::chrono::seconds kResyncRetryAfter{10};
 constexpr std::chrono::milliseconds kResyncYieldFor{100};
+constexpr size_t kStuckKnownMax = 1024;  // as those are removed, later passes add the others
 
 }  // namespace
 
@@ -216,7 +217,12 @@ Task<> Head::resyncOne(Batch& batch, size_t index, Pass& pass) {
     member_.resyncing.release();
     ofTarget.release();
   }
-  if (!done) ++pass.stuck;
+  if (done) {
+    stuck_.erase(object);
+  } else {
+    ++pass.stuck;
+    if (stuck_.size() < kStuckKnownMax) stuck_.insert(object);
+  }
   ++epoch_->objectsDone;
   if (done) ++member_.board.statistics.resyncObjects;
   batch.finished[index] = true;

@@ -52,21 +52,22 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
       stores_.back()->setDisk(
           std::make_unique<ThreadedDiskQueue>(reactor_, *ost, osts.size() == 1));
     lenders_.emplace_back(*this, lenders_.size());
-    const MemberContext context{
-        .reactor = reactor_,
-        .store = *stores_.back(),
-        .index = *ost->index,
-        .board = ost->chains,
-        .lease = ost->leases[0],
-        .links = peerClient_,
-        .space = [&gauge = ost->space] { return gauge.measure(); },
-        .name = ost->name,
-        .share = {config.number, config.count},
-        .limits = config.chainLimits,
-        .awaitsTrash = [&own = *ost] {
-          return own.trash.shouldRetry({own.target.index}, std::chrono::steady_clock::now());
-        },
-        .directory = ost->directory};
+    const MemberContext context{.reactor = reactor_,
+                                .store = *stores_.back(),
+                                .index = *ost->index,
+                                .board = ost->chains,
+                                .lease = ost->leases[0],
+                                .links = peerClient_,
+                                .space = [&gauge = ost->space] { return gauge.measure(); },
+                                .name = ost->name,
+                                .share = {config.number, config.count},
+                                .limits = config.chainLimits,
+                                .awaitsTrash =
+                                    [&own = *ost] {
+                                      return own.trash.shouldRetry(
+                                          {own.target.index}, std::chrono::steady_clock::now());
+                                    },
+                                .directory = ost->directory};
     replicas_.push_back(std::make_unique<Replicas>(context));
     groups_.push_back(std::make_unique<Groups>(context));
     peerServer_.addOst(ost->target.index, *replicas_.back(), *groups_.back());
@@ -298,7 +299,8 @@ Task<Status> DataWorker::destroy(uint32_t ost, std::vector<ObjectId> objects,
   Status status = Done{};
   Permits permits(reactor_, kChangingMax);
   for (auto& object : objects) {
-    if (chain && !status) break;  // the others would wait for the chain too
+    // After any other error, the remaining objects would wait for the chain too.
+    if (chain && !status && status.error() != Errno(EROFS)) break;
     co_await permits.acquire();
     spawn(runChange(destroyOne(ost, object, chain, admission), permits, status));
   }

@@ -23,6 +23,15 @@ std::vector<ChainHead> destroyingMembers(const OstTable& osts, ChainId group) {
   return members;
 }
 
+// Too few members serve for changes, and the resync of the others may be waiting for the removal of
+// an object that the head cannot read. The head destroys such objects, and refuses the rest at
+// once.
+bool mayAwaitRemoval(const OstTable& osts, ChainId chain) {
+  if (!isReplicated(chain) || isParityGroup(chain) || !headOf(osts, chain)) return false;
+  const ChainRow& row = *osts.chain(chain);
+  return !row.isWritable() && row.path().size() > row.serving();
+}
+
 // Remembers which members of each parity group the reaper has called for its pieces.
 class CalledMembers {
  public:
@@ -87,8 +96,9 @@ kj::Promise<void> Reaper::run() {
     }
     // An OST is away: its coming back, or time, may help. New garbage waits with the old: a lap for
     // each new record would look at all that is left again.
-    co_await osts_.changed().exclusiveJoin(timer_.afterDelay(backoff)).exclusiveJoin(
-        hurried_.wait());
+    co_await osts_.changed()
+        .exclusiveJoin(timer_.afterDelay(backoff))
+        .exclusiveJoin(hurried_.wait());
     backoff = lap.reaped ? options_.retryDelay : std::min(2 * backoff, kReapBackoffMax);
   }
 }
@@ -129,8 +139,7 @@ Reaper::Round Reaper::plan(std::optional<Garbage>& last, Lap& lap) {
     });
     if (!reachable) {
       lap.left = true;
-      if (lap.isHurried || destroyedPieces_.size() < kDestroyedPiecesMax)
-        planReachable(file, lap, round);
+      planReachable(file, lap, round);
       continue;
     }
     if (!isUnused(file)) continue;
@@ -145,10 +154,13 @@ void Reaper::planReachable(const Garbage& file, const Lap& lap, Round& round) {
   const auto pieceOn = [&](ChainId chain) {
     return Piece(file.inode, file.layout.generation, chain.value);
   };
+  const bool takesPieces = lap.isHurried || destroyedPieces_.size() < kDestroyedPiecesMax;
   auto objects = striping::objectsOf(file.inode, file.layout, false);
   std::erase_if(objects, [&](auto& placed) {
-    return !canDestroySome(osts_, placed.chain) || lap.failed.contains(placed.chain.value) ||
-           destroyedPieces_.contains(pieceOn(placed.chain));
+    if (destroyedPieces_.contains(pieceOn(placed.chain))) return true;
+    if (mayAwaitRemoval(osts_, placed.chain)) return false;
+    return !takesPieces || !canDestroySome(osts_, placed.chain) ||
+           lap.failed.contains(placed.chain.value);
   });
   if (objects.empty() || !isUnused(file)) return;
   for (auto& placed : objects) {
@@ -186,10 +198,10 @@ kj::Promise<void> Reaper::reap(Round round, Lap& lap) {
     if (!hasFailed({std::get<2>(piece)}) && destroyedPieces_.size() < kDestroyedPiecesMax)
       destroyedPieces_.insert(piece);
   lap.left |= 0 != std::erase_if(round.files, [&](const Garbage& file) {
-    return std::ranges::any_of(file.layout.components, [&](const Component& component) {
-      return std::ranges::any_of(component.chains, hasFailed);
-    });
-  });
+                return std::ranges::any_of(file.layout.components, [&](const Component& component) {
+                  return std::ranges::any_of(component.chains, hasFailed);
+                });
+              });
   if (round.files.empty()) co_return;
   auto forgotten = kj::heapArrayBuilder<kj::Promise<Outcome>>(round.files.size());
   for (auto& file : round.files)
