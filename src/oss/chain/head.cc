@@ -214,7 +214,7 @@ Task<Result<bool>> Head::change(PeerRequest request, Admission caller) {
   // An object that keeps members from finishing their resync must be removable. Others wait,
   // because their activation would make those members incomplete.
   const bool destroys = request.op == PeerOp::kDestroy;
-  if (!epoch_->row.isWritable() && !(destroys && stuck_.contains(object)))
+  if (!epoch_->row.isWritable() && !(destroys && blocksResync(object)))
     co_return Errno(destroys ? EROFS : EAGAIN);
   std::shared_ptr<void> withoutVotes;
   if (auto status = co_await prepare(object, true); !status) {

@@ -159,13 +159,15 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<> resyncOne(Batch& batch, size_t index, Pass& pass);
   Task<uint64_t> countOwed(const Pass& pass);
   bool hasNewMember() const;
+  bool blocksResync(const ObjectId& object) const;
 
   Member& member_;
   const ChainEpochPtr epoch_;
   const Instant started_ = std::chrono::steady_clock::now();
   bool peered_ = false;
   std::set<ObjectId> openAtPeering_;  // on any member, for the resync
-  std::set<ObjectId> stuck_;          // the first ones that the resync cannot make equal
+  // The first objects that the resync could not read, in its present attempt and in the one before.
+  std::set<ObjectId> unreadable_, unreadableBefore_;
   std::unordered_map<ObjectId, std::weak_ptr<RangeLocks>> locks_;
   std::unordered_map<ObjectId, Open> open_;
   std::list<ObjectId> queue_;  // of open_, least recently changed first

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::chrono::seconds kResyncRetryAfter{10};
 constexpr std::chrono::milliseconds kResyncYieldFor{100};
-constexpr size_t kStuckKnownMax = 1024;  // as those are removed, later passes add the others
+constexpr size_t kUnreadableKnownMax = 1024;  // once those are removed, it finds the next
 
 }  // namespace
 
@@ -40,9 +40,14 @@ bool Head::hasNewMember() const {
   });
 }
 
+bool Head::blocksResync(const ObjectId& object) const {
+  return unreadable_.contains(object) || unreadableBefore_.contains(object);
+}
+
 Task<> Head::resync(std::vector<ObjectId> open) {
   for (uint64_t stuck = 0;;) {
     const uint64_t stuckBefore = std::exchange(stuck, 0);
+    unreadableBefore_ = std::exchange(unreadable_, {});
     Pass ofOpen{.first = epoch_->serving, .end = epoch_->path.size(), .stuck = stuck};
     epoch_->objectsTotal += open.size();
     co_await resyncAll(open, ofOpen);
@@ -213,16 +218,17 @@ Task<> Head::resyncOne(Batch& batch, size_t index, Pass& pass) {
               .flags = kPeerResyncs,
               .voteFailed = voteFailed,
               .mayReplace = true};
-    done = !epoch_->ended && (co_await reconcile(copy)).ok() && done;
+    Status status = Errno(ESTALE);
+    if (!epoch_->ended) status = co_await reconcile(copy);
+    done = done && status.ok();
+    // Other errors pass, or end the epoch.
+    if (!status && (voteFailed || status.error() == Errno(EIO)) &&
+        unreadable_.size() < kUnreadableKnownMax)
+      unreadable_.insert(object);
     member_.resyncing.release();
     ofTarget.release();
   }
-  if (done) {
-    stuck_.erase(object);
-  } else {
-    ++pass.stuck;
-    if (stuck_.size() < kStuckKnownMax) stuck_.insert(object);
-  }
+  if (!done) ++pass.stuck;
   ++epoch_->objectsDone;
   if (done) ++member_.board.statistics.resyncObjects;
   batch.finished[index] = true;

@@ -12,40 +12,52 @@ mkdir "$mnt/others"
 "$tfs" setstripe -i 0 "$mnt/others"
 for number in {1..300}; do echo data >"$mnt/others/$number"; done # more than one round of the reaper
 sync "$mnt"/others/*
-for name in stuck kept; do "$tfs" setstripe -i 0 "$mnt/$name"; done
+for name in stuck late kept; do "$tfs" setstripe -i 0 "$mnt/$name"; done
 "$tfs" setstripe -i 1 "$mnt/elsewhere"
 for name in stuck kept elsewhere; do put_at 0 4K $name; done
 other=$(replicas_of "$mnt/others/1" ost0) elsewhere=$(replicas_of "$mnt/elsewhere" ost0)
 await_settled
 
-echo "-- the resync gets stuck"
 members() { # The state of each, and whether it is complete.
   "$tfs" getstripe --json "$mnt/kept" | python3 -c '
 import json, sys
 print(*["{state}:{complete}".format(**each).lower() for each in json.load(sys.stdin)[0]["components"][0]["objects"][0]["replicas"]])'
 }
-minicluster stop ost2
-put_at 0 4K stuck # A resync covers only what a member may have missed.
-stuck=$(replicas_of "$mnt/stuck" ost0)
-await_settled
-minicluster stop ost1
-expect_soon "serving:true offline:true offline:false" members
-minicluster stop ost0
-rm "$stuck"
-for name in ost0 ost1 ost2; do minicluster start $name; done
-until_true 60 health_reports rebuild_stuck
+# lose_from_lone_head NAME: ost2 misses a write, so a resync covers the object. ost1 stays complete.
+lose_from_lone_head() {
+  local replica name
+  minicluster stop ost2
+  put_at 0 4K "$1"
+  replica=$(replicas_of "$mnt/$1" ost0)
+  await_settled
+  minicluster stop ost1
+  expect_soon "serving:true offline:true offline:false" members
+  minicluster stop ost0
+  rm "$replica"
+  for name in ost0 ost1 ost2; do minicluster start $name; done
+  until_true 60 health_reports rebuild_stuck
+}
+
+echo "-- the resync gets stuck"
+lose_from_lone_head stuck
 expect_soon "serving:true syncing:true syncing:false" members
 
 echo "-- other objects of that chain stay, and the syncing member stays complete"
 rm -r "$mnt/others" "$mnt/elsewhere" "$WORK/model/elsewhere"
 until_true 60 test ! -e "$elsewhere"
 [ -e "$other" ] || fail "a chain that takes no changes has destroyed an object that blocks nothing"
-expect "serving:true syncing:true syncing:false" members
+expect_soon "serving:true syncing:true syncing:false" members
 
 echo "-- the removal ends the resync"
 rm "$mnt/stuck" "$WORK/model/stuck"
 await_healthy
 until_true 60 test ! -e "$other"
+
+echo "-- the same if only one syncing member has the object"
+lose_from_lone_head late
+rm "$mnt/late" "$WORK/model/late"
+await_healthy
+
 put_at 4K 4K kept
 await_equal_replicas 3
 all_reads_back

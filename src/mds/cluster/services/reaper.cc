@@ -32,6 +32,10 @@ bool mayAwaitRemoval(const OstTable& osts, ChainId chain) {
   return !row.isWritable() && row.path().size() > row.serving();
 }
 
+bool isRefusal(const kj::Exception& exception) {
+  return exception.getType() == kj::Exception::Type::FAILED;
+}
+
 // Remembers which members of each parity group the reaper has called for its pieces.
 class CalledMembers {
  public:
@@ -158,7 +162,7 @@ void Reaper::planReachable(const Garbage& file, const Lap& lap, Round& round) {
   auto objects = striping::objectsOf(file.inode, file.layout, false);
   std::erase_if(objects, [&](auto& placed) {
     if (destroyedPieces_.contains(pieceOn(placed.chain))) return true;
-    if (mayAwaitRemoval(osts_, placed.chain)) return false;
+    if (mayAwaitRemoval(osts_, placed.chain)) return lap.silent.contains(placed.chain.value);
     return !takesPieces || !canDestroySome(osts_, placed.chain) ||
            lap.failed.contains(placed.chain.value);
   });
@@ -221,6 +225,7 @@ kj::Promise<void> Reaper::destroyOn(ChainId chain, std::vector<ObjectId> objects
     // A replicated chain refuses calls for a moment in every new epoch.
     spdlog::log(isReplicated(chain) ? spdlog::level::debug : spdlog::level::warn,
                 "cannot destroy objects on {} yet: {}", describeChain(chain), words(e));
+    if (!isRefusal(e)) lap.silent.insert(chain.value);
   }
   lap.failed.insert(chain.value);
 }
@@ -256,6 +261,7 @@ kj::Promise<void> Reaper::destroy(rpc::OssControl::Client control, kj::Timer& ti
                                   const std::vector<ObjectId>& objects,
                                   std::optional<ChainHead> head) {
   const auto timeout = head && isReplicated(head->chain) ? kChainDestroyTimeout : kDestroyTimeout;
+  std::optional<kj::Exception> refusal;  // a chain may still accept the objects of a later call
   for (size_t begin = 0; begin < objects.size(); begin += kReapObjectsPerCall) {
     size_t count = std::min(kReapObjectsPerCall, objects.size() - begin);
     auto request = control.destroyRequest();
@@ -266,8 +272,14 @@ kj::Promise<void> Reaper::destroy(rpc::OssControl::Client control, kj::Timer& ti
       auto id = encodeObjectId(objects[begin + i]);
       list.set(i, kj::arrayPtr(id.data(), id.size()));
     }
-    co_await timer.timeoutAfter(timeout, request.send().ignoreResult());
+    try {
+      co_await timer.timeoutAfter(timeout, request.send().ignoreResult());
+    } catch (const kj::Exception& exception) {
+      if (!head || !isRefusal(exception)) throw;
+      refusal.emplace(exception);
+    }
   }
+  if (refusal) kj::throwFatalException(kj::mv(*refusal));
 }
 
 }  // namespace trainfs::mds

@@ -32,13 +32,14 @@ inline constexpr kj::Duration kReapBackoffMax = 30 * kj::SECONDS;
 // Beyond this, only hurried laps destroy parts of files, and each destroys the same objects again.
 inline constexpr size_t kDestroyedPiecesMax = 1 << 20;
 
-// Whether the reaper can free space on the chain now. A parity group needs only one member for that.
+// Whether the reaper can free space on the chain now. A parity group needs only one member for
+// that.
 bool canDestroySome(const OstTable& osts, ChainId chain);
 
 class Reaper {
  public:
-  Reaper(Store& store, OwnCommands& commands, OstTable& osts, LeaderClock& clock,
-         kj::Timer& timer, const ServerOptions& options)
+  Reaper(Store& store, OwnCommands& commands, OstTable& osts, LeaderClock& clock, kj::Timer& timer,
+         const ServerOptions& options)
       : store_(store),
         commands_(commands),
         osts_(osts),
@@ -64,7 +65,9 @@ class Reaper {
   struct Lap {
     bool reaped = false, left = false;  // some were
     bool isHurried = false;
-    std::set<uint32_t> failed;          // chains that are not called again in this lap
+    // Chains that are not called again in this lap, unless a resync may be waiting for that.
+    std::set<uint32_t> failed;
+    std::set<uint32_t> silent;  // of those, the ones without a reply: not even then
   };
   kj::Promise<Lap> goOverAll();
   // Makes replaced objects garbage if checkpoints have stopped. True: some are still kept.
