@@ -56,6 +56,8 @@ until_true 60 test ! -e "$other"
 echo "-- the same if only one syncing member has the object"
 lose_from_lone_head late
 rm "$mnt/late" "$WORK/model/late"
+until_true 120 chains_are_healthy
+"$tfs" scrub start --wait "$mnt" # Until then, ost2 reports the object that it could not get.
 await_healthy
 
 put_at 4K 4K kept
