@@ -35,6 +35,7 @@ class Cluster:
         self.disks = {}  # by server: a list with the disk of each target
         self.running = set()  # the nodes that must not exit
         self.log_offsets = {}
+        self.leftovers = set()  # See note_leftovers().
 
     def create(self):
         nodes = self._plan_servers()
@@ -85,8 +86,15 @@ class Cluster:
         further = range(1, self.plan.mdts) if name in self.mdss else ()
         return [self.dir / name, *(self.dir / f"{name}.mdt{index}" for index in further)]
 
-    def objects(self, ost="ost*"):
-        return sorted(self.dir.glob(f"{ost}/objects/*/*/*"))
+    def objects(self, ost="ost*", name="*"):
+        return sorted(set(self.dir.glob(f"{ost}/objects/*/*/{name}")) - self.leftovers)
+
+    def note_leftovers(self, ost):
+        """An OST that has lost its marks keeps the fragments that were rebuilt elsewhere. Nothing reads or repairs
+        them, and fsck removes them after their files."""
+        fragments = [path for path in self.objects() if path.name[-6:-4] != "00"]
+        elsewhere = {path.name for path in fragments if path.parents[3].name != ost}
+        self.leftovers |= {path for path in fragments if path.parents[3].name == ost and path.name in elsewhere}
 
     def key(self, name):
         return self.dir / "keys" / f"{name}.key"

@@ -185,6 +185,11 @@ def no_object_leaks(run):
         return left and f"{len(left)} objects of removed files are left: {' '.join(left[:10])}"
 
     wait_until_none(problem)
+    if any(path.exists() for path in run.cluster.leftovers):
+        run.say("fsck removes the fragments that have lost their marks")
+        run.cluster.insist("fsck", "--repair", statuses=(0, errno.EUCLEAN))
+        run.cluster.leftovers.clear()
+        wait_until_none(problem)
 
 
 def daemons_shut_down_cleanly(run):

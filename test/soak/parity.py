@@ -89,7 +89,7 @@ class EncodedFiles:
 
     def fragments(self, prefix, ost="ost*", number=None):
         part = "??" if number is None else f"{number + 1:02x}"
-        return list(self.run.cluster.dir.glob(f"{ost}/objects/*/*/{prefix}??{part}????"))
+        return self.run.cluster.objects(ost, f"{prefix}??{part}????")
 
     def compare(self, mount, name):
         """No fault excuses a failed read. It bypasses the client's page cache."""

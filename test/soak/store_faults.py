@@ -133,6 +133,7 @@ class OstFault(StoreFault):
             self.say(f"{self.ost} has left {len(left)} chains; fsck removes its leftovers")
             self.cluster.insist("fsck", "--repair", statuses=(0, errno.EUCLEAN))
             self.cluster.insist("scrub", "start", "--wait", self.cluster.osts.index(self.ost))
+            self.cluster.note_leftovers(self.ost)
 
     def recover(self):
         self.remove_leftovers()
