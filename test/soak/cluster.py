@@ -89,12 +89,12 @@ class Cluster:
     def objects(self, ost="ost*", name="*"):
         return sorted(set(self.dir.glob(f"{ost}/objects/*/*/{name}")) - self.leftovers)
 
-    def note_leftovers(self, ost):
+    def note_leftovers(self, ost, old_objects):
         """An OST that has lost its marks keeps the fragments that were rebuilt elsewhere. Nothing reads or repairs
         them, and fsck removes them after their files."""
-        fragments = [path for path in self.objects() if path.name[-6:-4] != "00"]
-        elsewhere = {path.name for path in fragments if path.parents[3].name != ost}
-        self.leftovers |= {path for path in fragments if path.parents[3].name == ost and path.name in elsewhere}
+        elsewhere = {path.name for path in self.objects() if path.parents[3].name != ost}
+        fragments = [path for path in old_objects if path.name[-6:-4] != "00"]
+        self.leftovers |= {path for path in fragments if path.name in elsewhere and path.exists()}
 
     def key(self, name):
         return self.dir / "keys" / f"{name}.key"

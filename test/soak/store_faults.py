@@ -108,6 +108,7 @@ class OstFault(StoreFault):
             self.stop_and_damage(self.ost, store, image, disk_damage.INDEX_FILES, self.faults)
             yield
             self.stay_down()
+            self.old_objects = self.cluster.objects(self.ost)
             self.cluster.start(self.ost)
 
     def stay_down(self):
@@ -133,7 +134,7 @@ class OstFault(StoreFault):
             self.say(f"{self.ost} has left {len(left)} chains; fsck removes its leftovers")
             self.cluster.insist("fsck", "--repair", statuses=(0, errno.EUCLEAN))
             self.cluster.insist("scrub", "start", "--wait", self.cluster.osts.index(self.ost))
-            self.cluster.note_leftovers(self.ost)
+            self.cluster.note_leftovers(self.ost, self.old_objects)
 
     def recover(self):
         self.remove_leftovers()
