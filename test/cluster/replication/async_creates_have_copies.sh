@@ -7,6 +7,11 @@ short_form_without all # The deployed shape would slow the short form down.
 mount_options=async_dirops,writeback
 start_racks 3 "$mnt" "$WORK/other"
 
+# On a new file system the MDS can refuse the first hold, and the client does not ask again at once.
+echo data >"$mnt/first"
+rm "$mnt/first"
+until_true 60 no_objects
+
 mkdir "$mnt/files"
 for number in $(seq 200); do echo "$number" >"$mnt/files/$number"; done
 sync "$mnt/files"
