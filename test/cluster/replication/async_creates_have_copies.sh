@@ -7,7 +7,7 @@ short_form_without all # The deployed shape would slow the short form down.
 mount_options=async_dirops,writeback
 start_racks 3 "$mnt" "$WORK/other"
 
-# On a new file system the MDS can refuse the first hold, and the client does not ask again at once.
+# On a file system that has never had a file, the creates in the first directory can all be synchronous.
 echo data >"$mnt/first"
 rm "$mnt/first"
 until_true 60 no_objects
