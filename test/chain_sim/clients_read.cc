@@ -128,7 +128,8 @@ Task<> Clients::scrub(Server& server, Object& object) {
   if (replicas.chainOf(object.id) != object.chain) co_return;
   (void)co_await replicas.repair(object.chain, object.id, {0, kBorders.back()});
   const auto found = co_await replicas.compare(object.chain, object.id);
-  if (found && *found != oss::Head::Comparison::kEqual && !object.undetectable)
+  if (found && *found != oss::Head::Comparison::kEqual && !object.undetectable &&
+      !object.hadWrongSum)
     world_.fail(text("invariant 4: the scrubber finds that object %u differs", object.number));
 }
 

@@ -43,6 +43,7 @@ struct Object {
   // A corrupt block was being changed during a crash or a failed write, so it has got a new
   // checksum. The design accepts that.
   bool undetectable = false;
+  bool hadWrongSum = false;  // in one replica's record, so the copies have differed
 };
 
 struct Cluster {

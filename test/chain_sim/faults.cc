@@ -235,7 +235,7 @@ void Faults::crashWithRot(Object& object) {
         world_.between(1, 3);
 }
 
-void Faults::rotIndex(Node& node, const Object& object) {
+void Faults::rotIndex(Node& node, Object& object) {
   kill(node);
   world_.count(Count::kCorruptRecords);
   oss::StoredRecord& stored = node.disk.records.at(object.id);
@@ -249,6 +249,7 @@ void Faults::rotIndex(Node& node, const Object& object) {
       file->values[world_.between(0, file->cells - 1)] = kRotten;
   } else if (kind == 1 && !stored.firstSums.empty()) {
     what = "has a wrong checksum";
+    object.hadWrongSum = true;
     const uint64_t bit = uint64_t{1} << world_.between(0, 63);
     stored.firstSums[world_.between(0, stored.firstSums.size() - 1)] ^= bit;
   } else if (kind == 2) {

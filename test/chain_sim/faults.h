@@ -26,7 +26,7 @@ class Faults {
   // For a whole chain at rest: a block that has lost its checksum in a crash is corrupt.
   void crashWithRot(Object& object);
   // For a settled object: kills the server, and corrupts what its index has about the object.
-  void rotIndex(Node& node, const Object& object);
+  void rotIndex(Node& node, Object& object);
 
  private:
   enum class Kind : uint8_t {

@@ -10,8 +10,8 @@ sim=$build/test/chain_sim/chain_sim
 # and a last member that was asked to resign.
 for rare in 605 420 6305 106004 107864 143695 147548 5512316 22986; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
 
-# Corrupt records: on a member that returns and becomes the head, and twice on a head that serves alone.
-for rare in 43 6 67; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
+# Corrupt records: on a member that returns and becomes the head, twice on a head that serves alone, and during a scrub.
+for rare in 43 6 67 8004156; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
 
 # The simulator notices each rule that is weakened.
 for rule in activation verifier lease open-marks owed-marks owed-epochs flush durable-writes $(by_form "" old-report); do
