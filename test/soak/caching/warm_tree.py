@@ -13,6 +13,7 @@ from ..trees import Tree
 from .changes import XATTR, Calls, Scene, WarmStep
 
 RELEASE_SECONDS = 0.05  # The MDS learns of a close in the background, and delegates the file only then.
+OUTAGE_SECONDS = 1  # A call that takes longer has waited for the MDS.
 
 
 class WarmTree(Tree):
@@ -39,8 +40,8 @@ class WarmTree(Tree):
         for change in changes:
             self._look(observer, at)
             self.perform(changer, change)
-            if change[0] == "chown":  # The kernel decides this by the owner that it has cached.
-                self._perform_all(observer, [("as_user", "chown", change[1], -1, USER)])
+            if change[0] == "chown":
+                self._act_as_new_owner(observer, change[1])
             self._compare_times(observer, changer, at)
         self._look(observer, at)
         self._perform_all(observer, [("close", 0), ("close", 1)])
@@ -56,6 +57,14 @@ class WarmTree(Tree):
 
     def _perform_all(self, client: str, calls: Calls) -> None:
         for call in self._supported(client, calls):
+            self.perform(client, call)
+
+    def _act_as_new_owner(self, client: str, path: str) -> None:
+        """The kernel decides by the owner that it has cached. trainfs(7) allows the former one during an outage."""
+        for call in self._supported(client, [("as_user", "chown", path, -1, USER)]):
+            began = time.monotonic()
+            if self.views[client].do(call) == Refused("EPERM") and time.monotonic() - began < OUTAGE_SECONDS:
+                raise Failure(f"{client} refuses a chown by the new owner of {path}")
             self.perform(client, call)
 
     def _creation(self, at: Scene) -> Calls:
