@@ -12,8 +12,9 @@ namespace trainfs::client {
 
 namespace {
 
-// The sizes that glibc has: 24, 40, ... 1,288 bytes. That fits the plan of a read of 16 stripes.
-constexpr size_t kSizes = 80, kSmallestBytes = 24, kSizeStepBytes = 16;
+// The sizes that glibc has: 24, 40, 56 and so on.
+constexpr size_t kSmallestBytes = 24, kSizeStepBytes = 16;
+constexpr size_t kSizes = 1 + ((kPooledBytesMax - kSmallestBytes) / kSizeStepBytes);
 constexpr size_t kBatchBlocks = 16, kSharedBatchesMax = 32;  // of each size
 
 // Each block begins with the address of the next.

@@ -9,6 +9,9 @@
 
 namespace trainfs::client {
 
+// Fits the plan of a read of 16 stripes.
+inline constexpr size_t kPooledBytesMax = 1544;
+
 void* takeBlock(size_t bytes);  // null: there is no memory
 bool keepBlock(void* block);    // false: it is to be freed
 

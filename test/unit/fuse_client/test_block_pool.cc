@@ -6,6 +6,7 @@
 #include <set>
 #include <thread>
 
+#include "client/oss/data_client.h"
 #include "fuse_client/block_pool.h"
 
 namespace trainfs::block_pool_test {
@@ -30,6 +31,10 @@ TEST_CASE("blocks that another thread has left are used again, each by one, and 
     for (void* block : taken) std::free(block);
   }
   CHECK(!keepBlock(nullptr));
+}
+
+TEST_CASE("the pool fits the plan of a read of 16 stripes") {
+  CHECK(16 * sizeof(ReadPiece) <= kPooledBytesMax);
 }
 
 }  // namespace trainfs::block_pool_test
