@@ -79,6 +79,7 @@ thaw
 await_healthy
 
 echo "-- with three OSTs down, a read waits"
+minicluster remount "$mnt" # The random readers may have cached the whole file.
 read -ra down <<<"$(holders file 0 1 4)"
 take_down "${down[@]}"
 check_reads read file &
