@@ -9,6 +9,7 @@ unshare --net true || skip "this machine does not allow network namespaces"
 has() { grep -Eq "$1" "${2:-out}" || fail "no line matches '$1': $(cat "${2:-out}")"; }
 
 # Each row that verifies its data notices when a remount damages it.
+chmod 755 "$WORK" # Another user's paths begin here.
 mkdir mount
 for row in epoch_other_user_x4 rsync_tree write_rename_x4 fsync_rename_x4 random_16k_cold_x16; do
   mkdir mount/$row
