@@ -87,7 +87,7 @@ until_true 60 levels_are "$newest $newest $newest"
 all_goes_on
 
 echo "-- old programs are refused"
-fails_with "it speaks version 17 of the protocol, not 4" old minicluster start client0
+fails_with "it speaks version $((4 + ${newest#*/})) of the protocol, not 4" old minicluster start client0
 fails_with "another version of the protocol" "$old_build/tools/tfs/tfs" mds status "$source"
 minicluster kill mdt1 # Its last checkpoint may be older than the floor.
 fails_with "newer" timeout "$(scaled 60)" "$old_build/src/mds/trainfs-mds" --listen=127.0.0.1:0 "$cluster/mdt1"
