@@ -152,9 +152,17 @@ void decodeAsTotals(std::string_view bytes) {
   (check(decodeTotals<Records>(bytes)), ...);
 }
 
+// Only version 1 must be written back byte for byte. A record of version 2 becomes one of version 1
+// if its new fields are empty, and any byte but 0 in its new flags is true.
 void decodeAsBucketRecords(std::string_view bytes) {
-  if (const auto record = decodeOrigin(bytes)) require(encodeOrigin(*record) == bytes);
-  if (const auto link = decodeBucketLink(bytes)) require(encodeBucketLink(*link) == bytes);
+  const auto check = [bytes](auto decode, auto encode) {
+    const auto record = decode(bytes);
+    if (!record) return;
+    if (bytes.front() == 1) require(encode(*record) == bytes);
+    roundTrip(bytes, [decode](auto each) { return decode(each).value(); }, encode);
+  };
+  check(decodeOrigin, encodeOrigin);
+  check(decodeBucketLink, encodeBucketLink);
 }
 
 void decodeAsTrash(std::string_view bytes) {
