@@ -17,7 +17,7 @@ check() {
     # ThreadSanitizer reports the ring threads of libfuse, which nothing joins.
     killed_over_uring) [ "${TRAINFS_SANITIZER:-}" = tsan ] || mount_options+=,uring=auto ;;
     crash_without_resend) export TRAINFS_HIDE_RESEND=1 ;;
-    timeout) mount_options+=,soft,soft_timeout=1 ;;
+    timeout) mount_options+=,soft,soft_timeout=$(scaled 1) ;;
   esac
   start_cluster 1
   if [ "$1" = abort ]; then
