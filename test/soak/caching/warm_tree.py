@@ -5,6 +5,7 @@ The directories of the other trees are contended and their files are open for wr
 
 import os
 import time
+from typing import Any
 
 from tree_view import USER, Refused
 
@@ -41,7 +42,7 @@ class WarmTree(Tree):
             self._look(observer, at)
             self.perform(changer, change)
             if change[0] == "chown":
-                self._act_as_new_owner(observer, change[1])
+                self._perform_all(observer, [("as_user", "chown", change[1], -1, USER)])
             self._compare_times(observer, changer, at)
         self._look(observer, at)
         self._perform_all(observer, [("close", 0), ("close", 1)])
@@ -59,13 +60,15 @@ class WarmTree(Tree):
         for call in self._supported(client, calls):
             self.perform(client, call)
 
-    def _act_as_new_owner(self, client: str, path: str) -> None:
-        """The kernel decides by the owner that it has cached. trainfs(7) allows the former one during an outage."""
-        for call in self._supported(client, [("as_user", "chown", path, -1, USER)]):
-            began = time.monotonic()
-            if self.views[client].do(call) == Refused("EPERM") and time.monotonic() - began < OUTAGE_SECONDS:
-                raise Failure(f"{client} refuses a chown by the new owner of {path}")
-            self.perform(client, call)
+    def _do(self, client: str, call: tuple[Any, ...]) -> Any:
+        """The kernel decides a chown by the owner that it has cached. trainfs(7) allows the former one in an outage."""
+        began = time.monotonic()
+        found = super()._do(client, call)
+        has_waited = time.monotonic() - began >= OUTAGE_SECONDS
+        if has_waited and call[:2] == ("as_user", "chown") and found == Refused("EPERM"):
+            self.note("-- allowed once: EPERM")
+            found = super()._do(client, call)
+        return found
 
     def _creation(self, at: Scene) -> Calls:
         calls: Calls = [("mkdir", path, 0o777) for path in (at.here, at.there, at.directory)]
