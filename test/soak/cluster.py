@@ -25,6 +25,12 @@ CRASH = re.compile(rb"(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: |th
 CRASH_BYTES_SHOWN = 4000
 
 
+def fragment_number(object_file):
+    """None for a replica."""
+    part = int(object_file.name[-6:-4], 16)
+    return part - 1 if part else None
+
+
 class Cluster:
     def __init__(self, directory, logs, plan):
         self.dir, self.logs, self.plan = directory / "cluster", logs, plan
@@ -93,7 +99,7 @@ class Cluster:
         """An OST that has lost its marks keeps the fragments that were rebuilt elsewhere. Nothing reads or repairs
         them, and fsck removes them after their files."""
         elsewhere = {path.name for path in self.objects() if path.parents[3].name != ost}
-        fragments = [path for path in old_objects if path.name[-6:-4] != "00"]
+        fragments = [path for path in old_objects if fragment_number(path) is not None]
         self.leftovers |= {path for path in fragments if path.name in elsewhere and path.exists()}
 
     def key(self, name):

@@ -183,7 +183,7 @@ class Corruption(DiskFault):
         """The blocks in the middle of the logs, as (object file, offset)."""
         for log in self.logs():
             generation = int(re.match(rb"generation=(\d+)", os.getxattr(log, "trainfs.layout"))[1])
-            for path in self.cluster.dir.glob(f"{ost}/objects/*/*/{log.stat().st_ino:016x}{generation:08x}*"):
+            for path in self.cluster.objects(ost, f"{log.stat().st_ino:016x}{generation:08x}*"):
                 with contextlib.suppress(FileNotFoundError):
                     data = path.read_bytes()
                     for offset in range(0, len(data), BLOCK_BYTES):
@@ -240,10 +240,10 @@ class RotDuringRebuild(DiskFault):
         model.write_bytes(self.random.randbytes(4 * BLOCK_BYTES))
         execute("tfs", "setstripe", "-c", 1, path)
         execute("dd", f"if={model}", f"of={path}", "conv=notrunc,fsync", "bs=1M")
-        pattern = f"ost*/objects/*/*/{path.stat().st_ino:016x}*"
+        pattern = f"{path.stat().st_ino:016x}*"
 
         def replicas():
-            return {each.parents[3].name: each for each in self.cluster.dir.glob(pattern)}
+            return {each.parents[3].name: each for each in self.cluster.objects(name=pattern)}
 
         holders = sorted(replicas())
         with self.claim(holders) as first, self.claim(holders) as second:

@@ -8,6 +8,7 @@ import threading
 
 from .actions import Action, Drain, Incomplete
 from .base import CommandFailed, Failure, execute
+from .cluster import fragment_number
 from .disk_faults import DiskFault, SiteFault
 from .manifest import BLOCK_BYTES
 
@@ -88,8 +89,8 @@ class EncodedFiles:
         return f"{path.stat().st_ino:016x}{generation:08x}"
 
     def fragments(self, prefix, ost="ost*", number=None):
-        part = "??" if number is None else f"{number + 1:02x}"
-        return self.run.cluster.objects(ost, f"{prefix}??{part}????")
+        found = self.run.cluster.objects(ost, f"{prefix}????????")
+        return [path for path in found if number is None or fragment_number(path) == number]
 
     def compare(self, mount, name):
         """No fault excuses a failed read. It bypasses the client's page cache."""
