@@ -149,6 +149,11 @@ class Cluster:
         parts = [self.store(source) / part for part in ("data.mdb", "data.sums", "checkpoint", "log")]
         subprocess.run(["cp", "-a", "--reflink=auto", *parts, self.store(name)], check=True)
 
+    def cache_stores(self):
+        """Some kernels reclaim idle pages although memory is free, and a large store is idle for longer."""
+        paths = [self.store(name) / part for name in MDSS for part in ("data.mdb", "data.sums")]
+        subprocess.run(["cat", *paths], stdout=subprocess.DEVNULL, check=True)
+
     def flush_stores(self, evict):
         """The MDSs must be down: the kernel does not evict pages that are mapped."""
         for name in MDSS:
@@ -295,6 +300,8 @@ def measure(top, files, args):
             f"  loaded and copied in {loading:.1f} s; the store has {store_bytes // files} bytes per file", flush=True
         )
         for step in args.steps:
+            if step != "cold":
+                cluster.cache_stores()
             seconds[step] = getattr(steps, step)()
             print(f"  {step}: {seconds[step]:.6f} s", flush=True)
         require_evictions_are_counted(cluster)
