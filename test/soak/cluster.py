@@ -25,6 +25,12 @@ CRASH = re.compile(rb"(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: |th
 CRASH_BYTES_SHOWN = 4000
 
 
+def object_prefix(path):
+    """How the names of that file's object files begin."""
+    generation = int(re.match(rb"generation=(\d+)", os.getxattr(path, "trainfs.layout"))[1])
+    return f"{path.stat().st_ino:016x}{generation:08x}"
+
+
 def fragment_number(object_file):
     """None for a replica."""
     part = int(object_file.name[-6:-4], 16)

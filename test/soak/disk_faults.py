@@ -10,6 +10,7 @@ import time
 from . import ROOT, steps
 from .actions import Incomplete
 from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, wait_until_none
+from .cluster import object_prefix
 from .faults import Fault
 from .manifest import BLOCK_BYTES
 from .trees import Dataset
@@ -182,8 +183,7 @@ class Corruption(DiskFault):
     def cold_blocks(self, ost):
         """The blocks in the middle of the logs, as (object file, offset)."""
         for log in self.logs():
-            generation = int(re.match(rb"generation=(\d+)", os.getxattr(log, "trainfs.layout"))[1])
-            for path in self.cluster.objects(ost, f"{log.stat().st_ino:016x}{generation:08x}*"):
+            for path in self.cluster.objects(ost, f"{object_prefix(log)}*"):
                 with contextlib.suppress(FileNotFoundError):
                     data = path.read_bytes()
                     for offset in range(0, len(data), BLOCK_BYTES):

@@ -3,12 +3,11 @@
 import contextlib
 import errno
 import os
-import re
 import threading
 
 from .actions import Action, Drain, Incomplete
 from .base import CommandFailed, Failure, execute
-from .cluster import fragment_number
+from .cluster import fragment_number, object_prefix
 from .disk_faults import DiskFault, SiteFault
 from .manifest import BLOCK_BYTES
 
@@ -84,9 +83,7 @@ class EncodedFiles:
 
     def prefix(self, mount, name):
         """Of the names of its object files."""
-        path = self.path(mount, name)
-        generation = int(re.match(rb"generation=(\d+)", os.getxattr(path, "trainfs.layout"))[1])
-        return f"{path.stat().st_ino:016x}{generation:08x}"
+        return object_prefix(self.path(mount, name))
 
     def fragments(self, prefix, ost="ost*", number=None):
         found = self.run.cluster.objects(ost, f"{prefix}????????")
