@@ -54,7 +54,9 @@ struct Unreported {
 // What the OSTs say that a file takes. 0: not known.
 struct Measured {
   uint64_t usedBytes = 0;
-  uint64_t changes = 0;  // Unreported::changes before they were asked
+  uint64_t changes = 0;    // Unreported::changes before they were asked
+  uint64_t takenUpTo = 0;  // QuotaRooms::Taken::totalBytes at that time
+  uint64_t settings = 0;   // Attributes::settings at that time
 };
 
 // By this client, see AccessTimes.
@@ -190,8 +192,8 @@ struct InodeState {
   bool noteWrite(const PlannedWrite& write) REQUIRES(mutex);
   void noteModified() REQUIRES(mutex);  // no data was written
   // The MDS has sent a quota grant, which accounts for `reported` bytes of `taken`.
-  void noteRoom(QuotaRooms& rooms, uint64_t room, uint64_t reported = 0) REQUIRES(mutex) {
-    rooms.told(taken, QuotaRooms::ownersOf(attributes), reported, room);
+  void noteRoom(QuotaRooms& rooms, uint64_t room, uint64_t takenUpTo = 0) REQUIRES(mutex) {
+    rooms.told(taken, QuotaRooms::ownersOf(attributes), takenUpTo, room);
   }
   // Call it when Unreported::any() may have changed.
   void recordUnreported() REQUIRES(mutex);

@@ -1,6 +1,7 @@
 #include "client/cache/quota_rooms.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace trainfs::client {
 
@@ -10,24 +11,30 @@ constexpr uint64_t kUnlimited = UINT64_MAX;
 
 }  // namespace
 
-bool QuotaRooms::take(Taken& file, const Owners& owners, uint64_t bytes) {
-  if (count_.load(std::memory_order_relaxed) == 0) return true;
+QuotaRooms::Verdict QuotaRooms::take(Taken& file, const Owners& owners, uint64_t bytes,
+                                     Claim& claim) {
+  if (count_.load(std::memory_order_relaxed) == 0) return Verdict::kTaken;
   std::lock_guard lock(mutex_);
   if (file.owners != owners) giveBack(file, file.bytes);
   auto found = limited_.find(owners);
-  if (found == limited_.end()) return true;
-  auto& [room, taken] = found->second;
-  if (taken > room || bytes > room - taken) return false;
+  if (found == limited_.end()) return Verdict::kTaken;
+  auto& [room, taken, takes] = found->second;
+  if (taken > room || bytes > room - taken) {
+    const auto before = std::exchange(claim.takesWhenAsked, takes);
+    return !before || (*before != takes && bytes <= room) ? Verdict::kAskMds : Verdict::kExceeded;
+  }
+  if (bytes != 0) ++takes;
   taken += bytes;
   file.owners = owners;
   file.bytes += bytes;
-  return true;
+  file.totalBytes += bytes;
+  return Verdict::kTaken;
 }
 
-void QuotaRooms::told(Taken& file, const Owners& owners, uint64_t reported, uint64_t room) {
+void QuotaRooms::told(Taken& file, const Owners& owners, uint64_t upTo, uint64_t room) {
   if (room == kUnlimited && count_.load(std::memory_order_relaxed) == 0) return;
   std::lock_guard lock(mutex_);
-  giveBack(file, reported);
+  giveBack(file, file.bytes - std::min(file.bytes, file.totalBytes - upTo));
   if (room == kUnlimited)
     limited_.erase(owners);
   else

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 
 #include "trainfs/types.h"
 
@@ -26,12 +27,19 @@ class QuotaRooms {
   struct Taken {
     Owners owners;
     uint64_t bytes = 0;
+    // All that was ever taken, and its value when the last usage that was sent was measured.
+    uint64_t totalBytes = 0, sentUpTo = 0;
   };
+  // What one write remembers between its attempts.
+  struct Claim {
+    std::optional<uint64_t> takesWhenAsked;
+  };
+  enum class Verdict : uint8_t { kTaken, kAskMds, kExceeded };
 
-  // False: nothing is taken, and the MDS is to be asked.
-  bool take(Taken& file, const Owners& owners, uint64_t bytes);
-  // The answer to a report that had `reported` bytes of what the file has taken.
-  void told(Taken& file, const Owners& owners, uint64_t reported, uint64_t room);
+  // A write asks again only if other writes have used up a grant that would have sufficed.
+  Verdict take(Taken& file, const Owners& owners, uint64_t bytes, Claim& claim);
+  // The answer to a report whose usage was measured when totalBytes was `upTo`; 0 if it had none.
+  void told(Taken& file, const Owners& owners, uint64_t upTo, uint64_t room);
   // For a room that may be older than the present one.
   void limit(const Owners& owners, uint64_t room);
   // Nothing of it will be reported any more.
@@ -40,6 +48,7 @@ class QuotaRooms {
  private:
   struct Room {
     uint64_t room = 0, taken = 0;
+    uint64_t takes = 0;  // counts the writes that have taken any bytes
   };
   void giveBack(Taken& file, uint64_t bytes);  // mutex held
 

@@ -39,6 +39,8 @@ LocalUse ReportView::measureLocally() const {
   const MutexLock lock(inode_.mutex);
   LocalUse use;
   use.measured.changes = inode_.unreported.changes;
+  use.measured.takenUpTo = inode_.taken.totalBytes;
+  use.measured.settings = inode_.attributes.settings;
   if (inode_.allocation.isDense() || !inode_.layout || inode_.isReleased()) {
     use.measured.usedBytes = roundUpToAllocation(inode_.present().sizeBytes);
   } else {
@@ -49,7 +51,7 @@ LocalUse ReportView::measureLocally() const {
   return use;
 }
 
-ReportBasis ReportView::beginReport(bool stillWriting, ReportOp& op) {
+ReportBasis ReportView::beginReport(bool stillWriting, Measured measured, ReportOp& op) {
   const MutexLock lock(inode_.mutex);
   ReportBasis basis;
   basis.stillWriting = stillWriting;
@@ -59,7 +61,18 @@ ReportBasis ReportView::beginReport(bool stillWriting, ReportOp& op) {
   if (!inode_.held.empty()) basis.lost = inode_.held.front().lost;
   basis.upTo = inode_.unreported.changes;
   basis.hadChanges = inode_.unreported.any();
-  basis.takenBytes = inode_.taken.bytes;
+  // Writes, truncations and other reports go on while a measurement waits for its turn. The MDS
+  // would grant the space of those writes again, so they stay taken unless a newer usage has them.
+  const bool hasNewer = measured.takenUpTo < inode_.taken.sentUpTo ||
+                        (op.usedBytes != 0 && measured.changes != basis.upTo);
+  const bool isOutdated = hasNewer || measured.settings != inode_.attributes.settings;
+  if (measured.usedBytes != 0 && !(stillWriting && isOutdated)) {
+    op.usedBytes = measured.usedBytes;
+    basis.takenUpTo = measured.takenUpTo;
+  } else if (op.usedBytes != 0) {
+    basis.takenUpTo = inode_.taken.totalBytes;
+  }
+  inode_.taken.sentUpTo = std::max(inode_.taken.sentUpTo, basis.takenUpTo);
   return basis;
 }
 
@@ -90,7 +103,7 @@ Status ReportView::endReport(const ReportBasis& basis, Measured measured,
     // It does not count where others have set the size meanwhile.
     if (outcome->node->attributes.usedBytes == measured.usedBytes)
       inode_.allocation.noteMeasured(measured.changes);
-    inode_.noteRoom(rooms, outcome->node->room, basis.takenBytes);
+    inode_.noteRoom(rooms, outcome->node->room, basis.takenUpTo);
   }
   // Not earlier: a restarted MDS must learn of every writer whose last report it may lack.
   if (!basis.stillWriting) inode_.open.lowerTo(OpenState::Told::kOpen);

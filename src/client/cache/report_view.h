@@ -14,8 +14,8 @@ struct LocalUse {
 
 // The state of a file when a report was made.
 struct ReportBasis {
-  uint64_t upTo = 0;        // Unreported::changes
-  uint64_t takenBytes = 0;  // of the quota grant
+  uint64_t upTo = 0;       // Unreported::changes
+  uint64_t takenUpTo = 0;  // see QuotaRooms::told()
   bool marked = false, hadChanges = false, stillWriting = false;
   Misplaced lost;  // buffered writes were lost with a session, so the size is wrong
 };
@@ -33,7 +33,7 @@ class ReportView : InodeView {
   void endPeriodic();
   LocalUse measureLocally() const;
   // Sets `op`.
-  ReportBasis beginReport(bool stillWriting, ReportOp& op);
+  ReportBasis beginReport(bool stillWriting, Measured measured, ReportOp& op);
   // See InodeState::overtaken().
   bool isOvertaken() const;
   // `outcome` is a reply whose node Inodes has taken, or says that the file is gone.

@@ -16,10 +16,11 @@ bool WriteView::hasBufferedWrites() const {
   return !inode_.held.empty();
 }
 
-bool WriteView::takeRoom(FileRange range, QuotaRooms& rooms) {
+QuotaRooms::Verdict WriteView::takeRoom(FileRange range, QuotaRooms& rooms,
+                                        QuotaRooms::Claim& claim) {
   const MutexLock lock(inode_.mutex);
   return rooms.take(inode_.taken, QuotaRooms::ownersOf(inode_.attributes),
-                    inode_.allocation.neededBy(range, inode_.present().sizeBytes));
+                    inode_.allocation.neededBy(range, inode_.present().sizeBytes), claim);
 }
 
 bool WriteView::mayGrowFile(uint64_t endBytes) const {

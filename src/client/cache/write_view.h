@@ -24,8 +24,8 @@ class WriteView : InodeView {
   explicit WriteView(Inode& inode) : InodeView(inode) {}
 
   bool hasBufferedWrites() const;
-  // Charges a write to the quota grant. False: the grant is too small.
-  bool takeRoom(FileRange range, QuotaRooms& rooms);
+  // Charges a write to the quota grant.
+  QuotaRooms::Verdict takeRoom(FileRange range, QuotaRooms& rooms, QuotaRooms::Claim& claim);
   // Without the delegation the size can be too large: another client may have truncated the file.
   bool mayGrowFile(uint64_t endBytes) const;
   // How far a finished write with that end reaches. It can be too far if another client has

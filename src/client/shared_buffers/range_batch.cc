@@ -124,8 +124,8 @@ std::optional<RangeBatch::Piece> RangeBatch::takePiece(size_t lane) {
   return piece;
 }
 
-// A write asks for a quota grant only once, and other pieces can use that up. So after EDQUOT the
-// pieces go on one at a time.
+// Pieces in flight to other files can hold the whole quota grant. So after EDQUOT the pieces go on
+// one at a time.
 void RangeBatch::finishPiece(const Piece& piece, Result<size_t> result) {
   const MutexLock lock(mutex_);
   const uint64_t begin = piece.bytes.offsetBytes - ranges_[piece.range].offsetBytes;

@@ -39,10 +39,8 @@ class Subscription {
 void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measured,
                        MdsClient::Urgency urgency, Answer<Done> answer) {
   ReportOp op;
-  ReportBasis basis = ReportView(*inode).beginReport(stillWriting, op);
+  ReportBasis basis = ReportView(*inode).beginReport(stillWriting, measured, op);
   const Misplaced lost = std::move(basis.lost);
-  if (measured.usedBytes != 0) op.usedBytes = measured.usedBytes;
-  if (op.usedBytes == 0) basis.takenBytes = 0;  // the MDS does not learn of it
   op.stillWriting = stillWriting;
   auto reported = [=, this, askedAt = io_.inodes.now(),
                    answer = std::move(answer)](Result<Outcome> outcome) {
@@ -96,8 +94,8 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
   });
 }
 
-bool FileReports::takeRoom(Inode& inode, FileRange range) {
-  return WriteView(inode).takeRoom(range, rooms_);
+QuotaRooms::Verdict FileReports::takeRoom(Inode& inode, FileRange range, QuotaRooms::Claim& claim) {
+  return WriteView(inode).takeRoom(range, rooms_, claim);
 }
 
 void FileReports::reportForRoom(const InodePtr& inode, Answer<Done> answer) {

@@ -44,8 +44,8 @@ class FileReports {
   // the writes that were unreported.
   void loseUnreported(uint16_t mdt);
 
-  // Charges a write to the quota grant. False: the grant is too small.
-  bool takeRoom(Inode& inode, FileRange range);
+  // Charges a write to the quota grant.
+  QuotaRooms::Verdict takeRoom(Inode& inode, FileRange range, QuotaRooms::Claim& claim);
   // Reports all files of the same owners, so that the last reply has the current grant.
   void reportForRoom(const InodePtr& inode, Answer<Done> answer);
   auto reportForRoom(const InodePtr& inode) {

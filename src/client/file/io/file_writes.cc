@@ -52,8 +52,8 @@ struct FileWrites::Write {
   Misplaced turnLost = {};  // null: it is no append
   size_t doneBytes = 0;
   size_t privilegedBytes = 0;  // stored, but done only after finishAfterReport()
+  QuotaRooms::Claim quota = {};
   bool hasBegun = false;
-  bool askedForRoom = false;
   bool usesReserve = false;  // it has asked for an extension of the layout already
   bool isBuffered = false;
 
@@ -243,9 +243,10 @@ Result<FileWrites::Step> FileWrites::plan(Write& write, Attempt& attempt, Ticket
     return Step::kInstantiate;
   }
   if (split.extents.empty()) return write.data.empty() ? Result<Step>(Step::kNone) : Errno(EFBIG);
-  if (!write.writer.ignoresQuotas && !reports_.takeRoom(inode, write.range())) {
-    if (std::exchange(write.askedForRoom, true)) return Errno(EDQUOT);
-    return Step::kRequestQuota;
+  if (!write.writer.ignoresQuotas) {
+    const auto verdict = reports_.takeRoom(inode, write.range(), write.quota);
+    if (verdict == QuotaRooms::Verdict::kExceeded) return Errno(EDQUOT);
+    if (verdict == QuotaRooms::Verdict::kAskMds) return Step::kRequestQuota;
   }
   if (!write.begin()) return Errno(EINTR);
 

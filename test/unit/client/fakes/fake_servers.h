@@ -166,6 +166,7 @@ class FakeData final : public DataClient {
   size_t syncedObjects = 0, readPieces = 0;
   uint64_t verifier = 1;  // of every object
   uint64_t spaceGrantBytes = 0;
+  uint64_t objectUsedBytes = 4096;
   int withdrawals = 0;
   bool soft = false;
   FeatureLevel level = 0;
@@ -219,8 +220,9 @@ class FakeData final : public DataClient {
     addChange("sync", refs.size(), std::move(done), [] {});
   }
   void stat(std::vector<ObjectRef> refs, StatCompletion done) override {
-    script_.add("stat", [count = refs.size(), done] {
-      done(std::vector<ObjectFigures>(count, {.exists = true, .sizeBytes = 1, .usedBytes = 4096}));
+    script_.add("stat", [this, count = refs.size(), done] {
+      done(std::vector<ObjectFigures>(
+          count, {.exists = true, .sizeBytes = 1, .usedBytes = objectUsedBytes}));
     });
   }
   // Blocks of zeros are holes.

@@ -1,4 +1,8 @@
 // Writers and the room that quotas leave them.
+#include <catch2/generators/catch_generators.hpp>
+#include <map>
+
+#include "client/cache/report_view.h"
 #include "unit/client/fakes/file_io_fixture.h"
 
 namespace trainfs::file_quotas_test {
@@ -61,27 +65,102 @@ TEST_CASE("bytes in a sparse file take whole blocks", "[client]") {
   CHECK(!tryToWrite(f, 0, "x"));
 }
 
+TEST_CASE("writers that wait for a grant together get the remaining quota once", "[client]") {
+  FileFixture f;
+  f.mds.node.room = 0;
+  f.openToWrite();
+  const uint64_t start = GENERATE(0, kBlockBytes);  // a file with a hole is measured on the OSTs
+  const int freeBlocks = GENERATE(1, 2, 3);
+  const std::string block(kAllocationBytes, 'x');
+  REQUIRE(tryToWrite(f, start, block, {.ignoresQuotas = true}));
+  f.layout.components[0].exists[start / kBlockBytes] = true;
+  f.tell();
+  std::map<int, int> errors;
+  for (const uint64_t number : {1, 2, 3})
+    f.files.writes().write(f.inode, start + (number * kAllocationBytes),
+                           std::as_bytes(std::span(block)), {},
+                           [&](Result<size_t> result) { ++errors[result.errnoOrZero()]; });
+  const auto measure = [&] {
+    f.data.objectUsedBytes = (1 + errors[0]) * kAllocationBytes;
+    while (f.script.answer("stat")) continue;
+  };
+  measure();
+
+  // Each grant is one block.
+  const uint64_t limit = (1 + freeBlocks) * kAllocationBytes;
+  Attributes& recorded = f.mds.node.attributes;
+  while (!f.script.asked().empty()) {
+    recorded.sizeBytes = std::max(recorded.sizeBytes, f.lastReport().sizeBytes);
+    recorded.usedBytes = f.lastReport().usedBytes;
+    f.mds.node.room = recorded.usedBytes < limit ? kAllocationBytes : 0;
+    REQUIRE(f.script.answer("report"));
+    f.script.answer("write");
+    measure();
+  }
+  CHECK(errors[0] == freeBlocks);
+  CHECK(errors[EDQUOT] == 3 - freeBlocks);
+}
+
+TEST_CASE("a report leaves out a measurement that is outdated", "[client]") {
+  FileFixture f;
+  f.mds.node.room = kBlockBytes;
+  f.openToWrite();
+  const std::string block(kAllocationBytes, 'x');
+  const auto measure = [&](uint64_t usedBytes) {
+    Measured measured = ReportView(*f.inode).measureLocally().measured;
+    measured.usedBytes = usedBytes;
+    return measured;
+  };
+  const auto sentWith = [&](Measured measured) {
+    f.files.reports().send(f.inode, true, measured, MdsClient::Urgency::kUrgent, [](Status) {});
+    return f.lastReport().usedBytes;
+  };
+  f.write(0, block);
+  const Measured early = measure(kAllocationBytes);
+
+  SECTION("because a file without holes has grown") {
+    f.write(kAllocationBytes, block);
+    CHECK(sentWith(early) == 2 * kAllocationBytes);
+  }
+  SECTION("because a later one is on its way") {
+    f.write(2 * kAllocationBytes, block);
+    CHECK(sentWith(early) == kAllocationBytes);
+    CHECK(sentWith(measure(2 * kAllocationBytes)) == 2 * kAllocationBytes);
+    CHECK(sentWith(early) == 0);
+  }
+  SECTION("because the size was set") {
+    f.write(2 * kAllocationBytes, block);
+    ++f.mds.node.attributes.settings;
+    f.inodes.take(*f.inode, f.mds.node, f.inodes.now());
+    CHECK(sentWith(early) != kAllocationBytes);
+  }
+  f.script.answerAll();
+}
+
 // Thirty open files had thirty times the room.
 TEST_CASE("all files of the same owners share their room", "[client]") {
   QuotaRooms rooms;
   QuotaRooms::Owners ada{.uid = 1000}, other{.uid = 1001};
   QuotaRooms::Taken one, two, foreign;
-  CHECK(rooms.take(one, ada, 1'000'000));
+  const auto take = [&](QuotaRooms::Taken& file, const QuotaRooms::Owners& owners, uint64_t bytes) {
+    QuotaRooms::Claim claim;
+    return rooms.take(file, owners, bytes, claim) == QuotaRooms::Verdict::kTaken;
+  };
+  CHECK(take(one, ada, 1'000'000));
   rooms.told(one, ada, 0, 100);
-  CHECK(rooms.take(one, ada, 60));
-  CHECK(rooms.take(two, ada, 40));
-  CHECK(!rooms.take(two, ada, 1));
-  CHECK(rooms.take(foreign, other, 1'000'000));
+  CHECK(take(one, ada, 60));
+  CHECK(take(two, ada, 40));
+  CHECK(!take(two, ada, 1));
+  CHECK(take(foreign, other, 1'000'000));
 
-  auto reported = one.bytes;
-  rooms.told(one, ada, reported, 50);  // of which the other file's 40 are not known there
-  CHECK(rooms.take(one, ada, 10));
-  CHECK(!rooms.take(one, ada, 1));
+  rooms.told(one, ada, one.totalBytes, 50);  // of which the other file's 40 are not known there
+  CHECK(take(one, ada, 10));
+  CHECK(!take(one, ada, 1));
   rooms.drop(two);
-  CHECK(rooms.take(one, ada, 40));
-  CHECK(!rooms.take(one, ada, 1));
+  CHECK(take(one, ada, 40));
+  CHECK(!take(one, ada, 1));
   rooms.told(two, ada, 0, UINT64_MAX);
-  CHECK(rooms.take(one, ada, 1'000'000));
+  CHECK(take(one, ada, 1'000'000));
 }
 
 }  // namespace trainfs::file_quotas_test
