@@ -10,6 +10,7 @@ readonly KERNEL_MODULES=(
   virtio_pci 9pnet_virtio 9p fuse
   veth bridge                              # partitions of the network
   ctr ghash-generic gcm tls                # kernel TLS
+  overlay                                  # the helpers of mount(8)
   loop xfs dm-crypt ecb xts algif_skcipher # targets on LUKS
 )
 declare -rA RELEASE_OF_KERNEL=([6.1]=bookworm [6.12]=trixie)
