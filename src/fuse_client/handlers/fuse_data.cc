@@ -147,7 +147,7 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   const FileRange range{static_cast<uint64_t>(offset), std::min<size_t>(size, kRequestBytesMax)};
   const bool fills = usesPageCache(*file);
   auto place = takeTransferSlot(*request);
-  if (!place) return;
+  if (!place) return request->error(ENOBUFS);
   PageUse::Held fill;
   if (fills) {
     const auto now = PageUse::Clock::now();
@@ -193,13 +193,18 @@ void replyToWrite(Request& request, Result<size_t> written) {
   request.written(*written);
 }
 
-// `handle` is valid only until the first wait.
+// `handle` is valid only until the first wait. A refused `write` has changed the pages too.
 Task<> serveWrite(RequestPtr request, const KernelHandle& handle, PageUse::Write use,
-                  ops::WriteRequest write) {
+                  Result<ops::WriteRequest> write) {
   auto& mount = request->mount();
   const InodePtr inode = handle.file.inode;
   const auto pages = handle.pages;
-  const auto written = co_await ops::write(request, handle.file, std::move(write));
+  Result<size_t> written = 0;
+  if (write)
+    written = co_await ops::write(request, handle.file, std::move(*write));
+  else
+    written = write.error();
+  use.failed = !written || *written < use.range.lengthBytes;
   // The kernel drops pages only after a write that it knows to have succeeded.
   const bool kernelDrops =
       mount.kernelFeatures().dropsWrittenPages && written && !request->answered();
@@ -224,27 +229,29 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
                                 .fromMapping = fromMapping,
                                 .clearsPrivileges = file->kill_suidgid != 0};
   const auto mode = ops::chooseWriteMode(*request, handle.file, source, size);
-  if (!mode) return request->error(mode.error().code());
   const FileRange range{static_cast<uint64_t>(offset), size};
   std::span data(reinterpret_cast<const std::byte*>(bytes), size);
   if (fromMapping) {
+    if (!mode) return request->error(mode.error().code());
     if (handle.opener) request->chargeTo(handle.opener);
     request->locksPages(handle.pages->hold(PageLock::kWriteBack, range, PageUse::Clock::now()));
     return ops::write(request, handle.file, {range.offsetBytes, data, *mode},
                       [request](Result<size_t> written) { replyToWrite(*request, written); });
   }
-  auto place = takeTransferSlot(*request);
-  if (!place) return;
-  auto transfer = std::make_shared<Transfer>(keep(*request, data, mode->writer.mayBeHeldBack),
-                                             std::move(place));
   const auto write = handle.pages->beginWrite(range, handle.cached && usesPageCache(*file));
   const bool partial = range.endBytes() % pageBytes() != 0 || size < pageBytes();
   if (write.cached && partial) {
     request->locksPages(
         handle.pages->hold(PageLock::kLastPage, {range.endBytes() - 1, 1}, PageUse::Clock::now()));
   }
-  spawn(serveWrite(request, handle, write,
-                   {range.offsetBytes, data, *mode, std::move(transfer), write.shields}));
+  if (!mode) return spawn(serveWrite(request, handle, write, mode.error()));
+  auto place = takeTransferSlot(*request);
+  if (!place) return spawn(serveWrite(request, handle, write, Errno(ENOBUFS)));
+  auto transfer = std::make_shared<Transfer>(keep(*request, data, mode->writer.mayBeHeldBack),
+                                             std::move(place));
+  spawn(serveWrite(
+      request, handle, write,
+      ops::WriteRequest{range.offsetBytes, data, *mode, std::move(transfer), write.shields}));
 }
 
 }  // namespace
@@ -257,7 +264,6 @@ Places::Place takeTransferSlot(Request& request) {
     if (!inRing) place.reset();
     request.keep(std::move(inRing));
   }
-  if (!place) request.error(ENOBUFS);
   return place;
 }
 

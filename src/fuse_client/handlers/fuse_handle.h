@@ -13,7 +13,7 @@ bool isImplicit(Request& request, const fuse_file_info& file);
 
 // Null: the handle is unknown, and the request has been refused.
 KernelHandle* handleOf(Request& request, const fuse_file_info* file);
-// For a read or write, in its handler. Null: there is none, and the request has been refused.
+// For a read or write, in its handler. Null: there is none, and the caller replies ENOBUFS.
 Places::Place takeTransferSlot(Request& request);
 // What identifies the handle to FileLocks, also in a later process.
 inline const void* lockHandleOf(uint64_t number) {

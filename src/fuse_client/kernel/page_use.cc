@@ -114,7 +114,8 @@ std::optional<FileRange> PageUse::finishWrite(const Write& write, bool alone,
   }
   const bool invalidated = std::exchange(invalidated_, invalidations_ != 0);
   refilled_ = {};
-  if (write.shields) return pagesOf(write.range);
+  // Recent kernels keep the data of a failed write in their pages.
+  if (write.shields || write.failed) return pagesOf(write.range);
   if (alone && !invalidated) return std::nullopt;
   // No recall covers the pages that only this write has made valid.
   const uint64_t begin = pagesOf({write.range.offsetBytes, 0}).endBytes();

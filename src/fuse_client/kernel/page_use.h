@@ -70,6 +70,7 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
     FileRange range;
     bool cached = false;   // through the page cache
     bool shields = false;  // see ops::WriteRequest
+    bool failed = false;   // or was short
   };
   Write beginWrite(FileRange range, bool cached);
   // The pages to drop before the reply. `alone`: the client holds the file's delegation.

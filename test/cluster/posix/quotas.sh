@@ -87,6 +87,27 @@ done
 rm "$a"/home/many*
 "$tfs" setquota -u $user -B 0 "$a"
 
+# The kernel has copied a write into its pages before the client refuses it.
+truncate -s 64M "$b/refused"
+chown 3004 "$b/refused"
+"$tfs" setquota -u 3004 -B 4K "$a"
+python3 - "$a/refused" <<'PYTHON'
+import errno, os, sys
+MIB = 1 << 20
+os.setuid(3004)
+file = os.open(sys.argv[1], os.O_RDWR)
+for offset, was_read in (16 * MIB, False), (32 * MIB, True):
+    if was_read:
+        os.pread(file, 65536, offset)
+    try:
+        os.pwrite(file, b"x" * 20000, offset)
+        sys.exit(f"the write was not refused ({was_read=})")
+    except OSError as error:
+        assert error.errno == errno.EDQUOT, error
+    assert os.pread(file, 65536, offset) == bytes(65536), f"a refused write can be read ({was_read=})"
+PYTHON
+rm "$a/refused"
+
 # Projects: of a directory, for whoever writes there.
 mkdir "$a/project"
 chmod 777 "$a/project"

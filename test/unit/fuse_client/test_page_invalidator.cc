@@ -72,6 +72,9 @@ TEST_CASE_METHOD(PagesFixture, "pages: what a write leaves to be dropped", "[fus
   CHECK_FALSE(dropped(false, true, false));
   CHECK_FALSE(dropped(true, true, false));
   CHECK(dropped(true, false, false) == FileRange{page, page});
+  auto refused = use->beginWrite(range, /*cached=*/true);
+  refused.failed = true;
+  CHECK(use->finishWrite(refused, /*alone=*/true, false) == FileRange{0, 3 * page});
   CHECK(dropped(false, true, false) == FileRange{0, 3 * page});
   CHECK_FALSE(dropped(false, true, true));
   use->opened(true, false);
