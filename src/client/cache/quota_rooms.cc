@@ -21,7 +21,9 @@ QuotaRooms::Verdict QuotaRooms::take(Taken& file, const Owners& owners, uint64_t
   auto& [room, taken, takes] = found->second;
   if (taken > room || bytes > room - taken) {
     const auto before = std::exchange(claim.takesWhenAsked, takes);
-    return !before || (*before != takes && bytes <= room) ? Verdict::kAskMds : Verdict::kExceeded;
+    if (!before) return Verdict::kAskMds;
+    if (*before == takes || bytes > room) return Verdict::kExceeded;
+    if (++claim.lostGrants <= kLostGrantsMax || taken > room) return Verdict::kAskMds;
   }
   if (bytes != 0) ++takes;
   taken += bytes;

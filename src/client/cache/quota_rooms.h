@@ -33,10 +33,15 @@ class QuotaRooms {
   // What one write remembers between its attempts.
   struct Claim {
     std::optional<uint64_t> takesWhenAsked;
+    uint32_t lostGrants = 0;
   };
   enum class Verdict : uint8_t { kTaken, kAskMds, kExceeded };
 
-  // A write asks again only if other writes have used up a grant that would have sufficed.
+  static constexpr uint32_t kLostGrantsMax = 3;
+
+  // A write asks again only if other writes have used up a grant that would have sufficed. After
+  // kLostGrantsMax such grants it overdraws the next, so that it cannot starve. Only one write can
+  // overdraw a grant.
   Verdict take(Taken& file, const Owners& owners, uint64_t bytes, Claim& claim);
   // The answer to a report whose usage was measured when totalBytes was `upTo`; 0 if it had none.
   void told(Taken& file, const Owners& owners, uint64_t upTo, uint64_t room);

@@ -276,6 +276,7 @@ Task<Status> FileWrites::prepare(Step step, Write& write, const Attempt& attempt
   if (step == Step::kConfirmLayout) co_return co_await layouts_.confirmLayout(inode);
   if (step == Step::kRestore) co_return co_await restore(write);
   if (step == Step::kUnshare) co_return co_await layouts_.unshare(inode);
+  if (write.isUnwanted()) co_return Errno(EINTR);
   co_return co_await reports_.reportForRoom(inode);
 }
 

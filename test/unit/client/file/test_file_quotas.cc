@@ -101,6 +101,52 @@ TEST_CASE("writers that wait for a grant together get the remaining quota once",
   CHECK(errors[EDQUOT] == 3 - freeBlocks);
 }
 
+TEST_CASE("small writes cannot starve a write that needs the whole grant", "[client]") {
+  using Verdict = QuotaRooms::Verdict;
+  constexpr uint64_t kGrant = 100;
+  const QuotaRooms::Owners owners{.uid = 1000};
+  QuotaRooms rooms;
+  QuotaRooms::Taken busy, waiting;
+  const auto renewAndTakeSome = [&] {
+    rooms.told(waiting, owners, waiting.totalBytes, kGrant);
+    rooms.told(busy, owners, busy.totalBytes, kGrant);
+    QuotaRooms::Claim small;
+    REQUIRE(rooms.take(busy, owners, 1, small) == Verdict::kTaken);
+  };
+  QuotaRooms::Claim first, second;
+  for (uint32_t round = 0; round <= QuotaRooms::kLostGrantsMax; ++round) {
+    renewAndTakeSome();
+    REQUIRE(rooms.take(waiting, owners, kGrant, first) == Verdict::kAskMds);
+    REQUIRE(rooms.take(waiting, owners, kGrant, second) == Verdict::kAskMds);
+  }
+  renewAndTakeSome();
+  CHECK(rooms.take(waiting, owners, kGrant, first) == Verdict::kTaken);
+  CHECK(rooms.take(waiting, owners, kGrant, second) == Verdict::kAskMds);
+  renewAndTakeSome();
+  CHECK(rooms.take(waiting, owners, kGrant, second) == Verdict::kTaken);
+}
+
+TEST_CASE("a withdrawn write asks for no further grant", "[client]") {
+  FileFixture f;
+  f.mds.node.room = 0;
+  f.openToWrite();
+  const std::string block(kAllocationBytes, 'x');
+  const auto transfer = std::make_shared<Transfer>(nullptr, nullptr);
+  std::map<int, int> errors;
+  const auto count = [&](Result<size_t> result) { ++errors[result.errnoOrZero()]; };
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span(block)), {}, count);
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span(block)), {}, count, transfer);
+  f.files.writes().withdraw(f.inode, *transfer);
+
+  f.mds.node.room = kAllocationBytes;
+  REQUIRE(f.script.answer("report"));
+  REQUIRE(f.script.answer("report"));
+  CHECK(errors[EINTR] == 1);
+  CHECK(f.script.asked() == Names{"write"});
+  f.script.answerAll();
+  CHECK(errors[0] == 1);
+}
+
 TEST_CASE("a report leaves out a measurement that is outdated", "[client]") {
   FileFixture f;
   f.mds.node.room = kBlockBytes;
