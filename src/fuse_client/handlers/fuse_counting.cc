@@ -64,14 +64,6 @@ void describeTransfer(CallEvent& event, fuse_ino_t, const char*, size_t size, of
   event.bytes = file->writepage != 0 ? 0 : size;
 }
 
-// Requests that are held back may take a sixteenth of one of the kernel's rings. Null: no more.
-std::shared_ptr<void> placeToWait(fuse_req_t request, FuseMount& mount) {
-  thread_local const auto ofThisRing = std::make_shared<int>();
-  const bool isFull = fuse_req_is_uring(request) &&
-                      ofThisRing.use_count() > mount.kernelFeatures().uringQueueDepth / 16;
-  return isFull ? nullptr : ofThisRing;
-}
-
 // A table of plain functions has no room for the function behind: one class for each.
 template <RequestKind kKind, typename... Arguments>
 struct Counted {
@@ -116,7 +108,7 @@ struct Counted {
         *charge.caller, kTransfers ? activity::kBytes : activity::kOperations, amount, now);
     // The value of an attribute is not saved. Its charge delays the next request instead.
     if (delay.count() <= 0 || kKind == RequestKind::kSetxattr) return false;
-    const auto place = placeToWait(request, mount);
+    const auto place = placeToWait(request);
     constexpr bool kHasData = kKind == RequestKind::kWrite;
     return place && mount.throttle().hold(now + delay, charge.caller->thread, [&] {
       return [=, place = place, charge = RequestCharge(charge),
@@ -141,6 +133,14 @@ void wrap(void (*&slot)(fuse_req_t, Arguments...)) {
 }
 
 }  // namespace
+
+std::shared_ptr<void> placeToWait(fuse_req_t request) {
+  thread_local const auto ofThisRing = std::make_shared<int>();
+  const bool isFull =
+      fuse_req_is_uring(request) &&
+      ofThisRing.use_count() > mountOf(request).kernelFeatures().uringQueueDepth / 16;
+  return isFull ? nullptr : ofThisRing;
+}
 
 Beginning requestBeginning() {
   return beginning;

@@ -3,6 +3,8 @@
 // job, and holds the request back if a limit says so.
 #pragma once
 
+#include <memory>
+
 #include "client/activity/caller.h"
 #include "client/base/statistics.h"
 #include "fuse_client/handlers/fuse_ops.h"
@@ -11,6 +13,9 @@ namespace trainfs::client {
 
 // Wraps the handlers of the table, which must be complete. The table of the process: once.
 void countRequests(fuse_lowlevel_ops& ops);
+
+// Requests that are held back may take a sixteenth of one of the kernel's rings. Null: no more.
+std::shared_ptr<void> placeToWait(fuse_req_t request);
 
 // What the handler that runs on this thread was called for.
 struct Beginning {

@@ -10,6 +10,7 @@
 
 #include "client/cache/attribute_view.h"
 #include "client/ops/data_ops.h"
+#include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_handle.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
@@ -193,17 +194,13 @@ void replyToWrite(Request& request, Result<size_t> written) {
   request.written(*written);
 }
 
-// `handle` is valid only until the first wait. A refused `write` has changed the pages too.
+// `handle` is valid only until the first wait.
 Task<> serveWrite(RequestPtr request, const KernelHandle& handle, PageUse::Write use,
-                  Result<ops::WriteRequest> write) {
+                  ops::WriteRequest write) {
   auto& mount = request->mount();
   const InodePtr inode = handle.file.inode;
   const auto pages = handle.pages;
-  Result<size_t> written = 0;
-  if (write)
-    written = co_await ops::write(request, handle.file, std::move(*write));
-  else
-    written = write.error();
+  const auto written = co_await ops::write(request, handle.file, std::move(write));
   use.failed = !written || *written < use.range.lengthBytes;
   // The kernel drops pages only after a write that it knows to have succeeded.
   const bool kernelDrops =
@@ -215,6 +212,21 @@ Task<> serveWrite(RequestPtr request, const KernelHandle& handle, PageUse::Write
     });
   }
   replyToWrite(*request, written);
+}
+
+// A cached write has changed the pages already. The reply waits until they are dropped, unless that
+// could fill a ring: the invalidation may need another request.
+void refuseWrite(const RequestPtr& request, const KernelHandle& handle, PageUse::Write use,
+                 int error) {
+  if (!use.cached) return request->error(error);
+  use.failed = true;
+  const auto stale = handle.pages->finishWrite(use, /*alone=*/false, /*kernelDropsPages=*/false);
+  const auto place = placeToWait(request->raw());
+  const auto reply = makeWaiter([request, place, error] { request->error(error); });
+  if (stale) {
+    request->mount().invalidator().pages().invalidate(handle.file.inode->id, *stale,
+                                                      place ? reply : nullptr);
+  }
 }
 
 // Write-back of a mapping is never refused or given up, since its pages are not the caller's alone.
@@ -244,14 +256,13 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
     request->locksPages(
         handle.pages->hold(PageLock::kLastPage, {range.endBytes() - 1, 1}, PageUse::Clock::now()));
   }
-  if (!mode) return spawn(serveWrite(request, handle, write, mode.error()));
+  if (!mode) return refuseWrite(request, handle, write, mode.error().code());
   auto place = takeTransferSlot(*request);
-  if (!place) return spawn(serveWrite(request, handle, write, Errno(ENOBUFS)));
+  if (!place) return refuseWrite(request, handle, write, ENOBUFS);
   auto transfer = std::make_shared<Transfer>(keep(*request, data, mode->writer.mayBeHeldBack),
                                              std::move(place));
-  spawn(serveWrite(
-      request, handle, write,
-      ops::WriteRequest{range.offsetBytes, data, *mode, std::move(transfer), write.shields}));
+  spawn(serveWrite(request, handle, write,
+                   {range.offsetBytes, data, *mode, std::move(transfer), write.shields}));
 }
 
 }  // namespace

@@ -77,12 +77,14 @@ change(plain, 0x20)
 fd = os.open("log", os.O_RDWR | os.O_APPEND)
 assert os.write(fd, b" second") == 7
 fcntl.fcntl(fd, fcntl.F_SETFL, 0)
+assert os.pread(fd, 100, 0) == b"first second"
 try:
     os.pwrite(fd, b"FIRST", 0)
 except PermissionError:
     pass
 else:
     raise AssertionError("an append-only file was written over")
+assert os.pread(fd, 100, 0) == b"first second", "a refused write can be read"
 assert open("log", "rb").read() == b"first second"
 change(plain, 0)
 PYTHON
