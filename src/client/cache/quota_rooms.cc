@@ -19,11 +19,15 @@ QuotaRooms::Verdict QuotaRooms::take(Taken& file, const Owners& owners, uint64_t
   auto found = limited_.find(owners);
   if (found == limited_.end()) return Verdict::kTaken;
   auto& [room, taken, takes] = found->second;
-  if (taken > room || bytes > room - taken) {
+  if (bytes != 0 && (taken > room || bytes > room - taken)) {
     const auto before = std::exchange(claim.takesWhenAsked, takes);
     if (!before) return Verdict::kAskMds;
-    if (*before == takes || bytes > room) return Verdict::kExceeded;
-    if (++claim.lostGrants <= kLostGrantsMax || taken > room) return Verdict::kAskMds;
+    if (bytes > room) return Verdict::kExceeded;
+    claim.idleRounds = *before == takes ? claim.idleRounds + 1 : 0;
+    const bool overdraws = claim.idleRounds != 0
+                               ? claim.idleRounds > kIdleRoundsMax
+                               : ++claim.lostGrants > kLostGrantsMax && taken <= room;
+    if (!overdraws) return Verdict::kAskMds;
   }
   if (bytes != 0) ++takes;
   taken += bytes;

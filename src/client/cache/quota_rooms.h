@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <compare>
 #include <cstdint>
 #include <map>
@@ -34,14 +35,20 @@ class QuotaRooms {
   struct Claim {
     std::optional<uint64_t> takesWhenAsked;
     uint32_t lostGrants = 0;
+    uint32_t idleRounds = 0;  // in a row, in which writes in flight have held the grant
+
+    // Before the next request. All pauses add up to a second.
+    std::chrono::milliseconds pause() const {
+      return std::chrono::milliseconds(idleRounds < 2 ? 0 : 1 << (idleRounds - 1));
+    }
   };
   enum class Verdict : uint8_t { kTaken, kAskMds, kExceeded };
 
-  static constexpr uint32_t kLostGrantsMax = 3;
+  static constexpr uint32_t kLostGrantsMax = 3, kIdleRoundsMax = 10;
 
-  // A write asks again only if other writes have used up a grant that would have sufficed. After
-  // kLostGrantsMax such grants it overdraws the next, so that it cannot starve. Only one write can
-  // overdraw a grant.
+  // A write is refused only if a new grant is too small for it alone. While others use the grant,
+  // it asks again. So that it cannot starve, it overdraws the grant after kIdleRoundsMax rounds, or
+  // after losing kLostGrantsMax grants if no other write has overdrawn this one.
   Verdict take(Taken& file, const Owners& owners, uint64_t bytes, Claim& claim);
   // The answer to a report whose usage was measured when totalBytes was `upTo`; 0 if it had none.
   void told(Taken& file, const Owners& owners, uint64_t upTo, uint64_t room);

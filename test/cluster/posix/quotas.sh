@@ -87,6 +87,31 @@ done
 rm "$a"/home/many*
 "$tfs" setquota -u $user -B 0 "$a"
 
+# Overwrites of sparse files use up every grant, but no space. None of them is refused.
+truncate -s 64M "$a"/sparse{0..3}
+chown 3005 "$a"/sparse?
+"$tfs" setquota -u 3005 -B 2100K "$a"
+python3 - "$a" <<'PYTHON'
+import mmap, os, sys
+from concurrent.futures import ThreadPoolExecutor
+os.setuid(3005)
+large_ones_are_done = False
+def overwrite(number):
+    global large_ones_are_done
+    file = os.open(f"{sys.argv[1]}/sparse{number}", os.O_RDWR | os.O_DIRECT)
+    data = mmap.mmap(-1, 4096 if number else 1 << 20)
+    while number and not large_ones_are_done:
+        os.pwrite(file, data, 8 << 20)
+    try:
+        for _ in range(0 if number else 100):
+            os.pwrite(file, data, 8 << 20)
+    finally:
+        large_ones_are_done = True
+with ThreadPoolExecutor(4) as pool:
+    list(pool.map(overwrite, range(4)))
+PYTHON
+rm "$a"/sparse?
+
 # The kernel has copied a write into its pages before the client refuses it.
 truncate -s 64M "$b/refused"
 chown 3004 "$b/refused"

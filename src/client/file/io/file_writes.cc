@@ -277,7 +277,11 @@ Task<Status> FileWrites::prepare(Step step, Write& write, const Attempt& attempt
   if (step == Step::kRestore) co_return co_await restore(write);
   if (step == Step::kUnshare) co_return co_await layouts_.unshare(inode);
   if (write.isUnwanted()) co_return Errno(EINTR);
-  co_return co_await reports_.reportForRoom(inode);
+  const auto pause = write.quota.pause();
+  if (pause.count() == 0) co_return co_await reports_.reportForRoom(inode);
+  co_return co_await awaitCallback<Status>([&](Answer<Done> done) {
+    io_.alarms.after(pause, [this, inode, done] { reports_.reportForRoom(inode, done); });
+  });
 }
 
 Task<Status> FileWrites::restore(const Write& write) {

@@ -126,6 +126,32 @@ TEST_CASE("small writes cannot starve a write that needs the whole grant", "[cli
   CHECK(rooms.take(waiting, owners, kGrant, second) == Verdict::kTaken);
 }
 
+TEST_CASE("a write waits for a grant that a write in flight holds, but not for ever", "[client]") {
+  using Verdict = QuotaRooms::Verdict;
+  constexpr uint64_t kGrant = 100;
+  const QuotaRooms::Owners owners{.uid = 1000};
+  QuotaRooms rooms;
+  QuotaRooms::Taken slow, waiting;
+  QuotaRooms::Claim inFlight, claim;
+  rooms.told(slow, owners, 0, kGrant);
+  REQUIRE(rooms.take(slow, owners, kGrant, inFlight) == Verdict::kTaken);
+  std::chrono::milliseconds waited{};
+  for (uint32_t round = 0; round <= QuotaRooms::kIdleRoundsMax; ++round) {
+    REQUIRE(rooms.take(waiting, owners, 1, claim) == Verdict::kAskMds);
+    waited += claim.pause();
+    rooms.told(waiting, owners, 0, kGrant);
+  }
+  CHECK(std::chrono::round<std::chrono::seconds>(waited).count() == 1);
+
+  SECTION("that write has used up the quota") {
+    rooms.told(slow, owners, slow.totalBytes, 0);
+    CHECK(rooms.take(waiting, owners, 1, claim) == Verdict::kExceeded);
+  }
+  SECTION("that write is stuck") {
+    CHECK(rooms.take(waiting, owners, 1, claim) == Verdict::kTaken);
+  }
+}
+
 TEST_CASE("a withdrawn write asks for no further grant", "[client]") {
   FileFixture f;
   f.mds.node.room = 0;
