@@ -171,15 +171,17 @@ AuthSurvey surveyAuth(const Mount& mount) {
 
 AuthSurvey awaitPolicy(const Mount& mount, uint64_t version, AwaitAt where) {
   const auto deadline = std::chrono::steady_clock::now() + kPolicyWaitMax;
-  for (uint64_t leaderIndex = 0;; std::this_thread::sleep_for(kPolicyPoll)) {
+  for (uint64_t awaitedIndex = 0;; std::this_thread::sleep_for(kPolicyPoll)) {
     auto survey = surveyAuth(mount);
     if (isDenial(survey.error)) return survey;  // the policy has locked this command out
+    // The replica that has acknowledged the change may no longer lead.
+    const bool isFirst = awaitedIndex == 0;
     for (const auto& server : survey.servers)
-      if (leaderIndex == 0 && server.mdt == 0 && server.leads) leaderIndex = server.appliedIndex;
+      if (isFirst && server.mdt == 0) awaitedIndex = std::max(awaitedIndex, server.appliedIndex);
     const auto behind = std::ranges::find_if(survey.servers, [&](const ServerAuth& server) {
       if (!server.error.empty() || (server.mdt != 0 && where == AwaitAt::kMdt0)) return false;
       return server.policyVersion < version ||
-             (server.mdt == 0 && server.appliedIndex < leaderIndex);
+             (server.mdt == 0 && server.appliedIndex < awaitedIndex);
     });
     if (behind == survey.servers.end() && survey.error.empty()) return survey;
     if (std::chrono::steady_clock::now() < deadline) continue;

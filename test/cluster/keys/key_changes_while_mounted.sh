@@ -90,6 +90,12 @@ if [ "$TRAINFS_FORM" = full ]; then
   minicluster start "$follower"
 fi
 until_true 60 quietly "$tfs" key rotate --authority --finish "$source"
+# A crash returns a store to its last checkpoint, which must have the new authority.
+crashed=mds2
+[ "$(await_leader)" != mds2 ] || crashed=mds1
+minicluster kill "$crashed"
+minicluster start "$crashed"
+expect_soon "[]" json .unreachable "$tfs" auth status --json "$source"
 refused 1 "access denied" "$tfs" --key "$old_admin" key list "$source"
 
 # Every replica still follows the leader, and can take over.

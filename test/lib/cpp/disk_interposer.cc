@@ -16,8 +16,10 @@
 #include <string>
 
 #include "lib/cpp/disk_recorder.h"
+#include "lib/cpp/full_file.h"
 
 using trainfs::test::DiskRecorder;
+using trainfs::test::FullFile;
 
 namespace {
 
@@ -172,16 +174,19 @@ ssize_t write(int fd, const void* bytes, size_t size) {
   return told(written, fd, startOf(fd, written), bytes);
 }
 ssize_t writev(int fd, const iovec* parts, int count) {
+  if (FullFile::refuses(fd)) return -1;
   auto written = syscall(SYS_writev, fd, parts, count);
   return toldOf(written, fd, startOf(fd, written), parts, count);
 }
 ssize_t pwrite(int fd, const void* bytes, size_t size, off_t offset) {
+  if (FullFile::refuses(fd)) return -1;
   return told(syscall(SYS_pwrite64, fd, bytes, size, offset), fd, offset, bytes);
 }
 ssize_t pwrite64(int fd, const void* bytes, size_t size, off64_t offset) {
   return pwrite(fd, bytes, size, offset);
 }
 ssize_t pwritev(int fd, const iovec* parts, int count, off_t offset) {
+  if (FullFile::refuses(fd)) return -1;
   return toldOf(syscall(SYS_pwritev, fd, parts, count, offset, 0), fd, offset, parts, count);
 }
 ssize_t pwritev64(int fd, const iovec* parts, int count, off64_t offset) {

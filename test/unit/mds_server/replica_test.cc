@@ -9,12 +9,16 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <cstdlib>
 
+#include "auth/policy.h"
+#include "lib/cpp/eventually.h"
+#include "lib/cpp/full_file.h"
 #include "lib/cpp/mem_replica.h"
 #include "lib/cpp/mem_store.h"
 #include "lib/cpp/temp_dir.h"
 #include "mds/replica/log/journal_writer.h"
 #include "mds/replica/raft/raft_library.h"
 #include "mds/state/model/command_record.h"
+#include "mds/state/model/keys.h"
 #include "mds/state/store/lmdb_store.h"
 
 namespace trainfs::replica_test {
@@ -286,6 +290,35 @@ TEST_CASE_METHOD(WrittenJournal, "the event loop applies a short entry, but not 
   if (has("d")) CHECK(writer.lastIndex() == index);
   CHECK(applied.wait(io.waitScope).at(0).outcome.inode == InodeId{100});
   CHECK(prefixOf(*journal->store().snapshot()).last.index == index);
+}
+
+TEST_CASE_METHOD(WrittenJournal, "a change of the authorities is applied with a checkpoint") {
+  const std::string key = GENERATE(std::string(kAuthoritiesKey), std::string("Cauth/key/1"));
+  const Command command{.op = StoreKeysOp{.policy = auth::encodePolicy({.version = 1}),
+                                          .records = {{key, "record"}}}};
+  const LogEntry entry = entryOf(command);
+  writer.append(index, {entry}).wait(io.waitScope);
+  const bool leads = GENERATE(true, false);
+  writer.apply(index, entry, leads ? std::vector{command} : std::vector<Command>{})
+      .wait(io.waitScope);
+  CHECK((writer.lastCheckpoint().last.index == index) == (key == kAuthoritiesKey));
+}
+
+TEST_CASE_METHOD(WrittenJournal, "a change of the authorities waits until a checkpoint has it") {
+  const Command command{.op = StoreKeysOp{.policy = auth::encodePolicy({.version = 1}),
+                                          .records = {{std::string(kAuthoritiesKey), "record"}}}};
+  const LogEntry entry = entryOf(command);
+  writer.append(index, {entry}).wait(io.waitScope);
+  const uint64_t before = appliedCount(*journal->store().snapshot());
+  std::optional<test::FullFile> full(dir / "data.mdb");
+  auto applied = writer.apply(index, entry, {command});
+  REQUIRE(
+      test::eventually([] { return test::FullFile::refusals() >= 3; }, std::chrono::seconds(30)));
+  CHECK_FALSE(applied.poll(io.waitScope));
+  full.reset();
+  applied.wait(io.waitScope);
+  CHECK(writer.lastCheckpoint().last.index == index);
+  CHECK(appliedCount(*journal->store().snapshot()) == before + 1);
 }
 
 TEST_CASE("an entry that is too long for a short transaction is left to the writer") {

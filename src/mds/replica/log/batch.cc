@@ -1,6 +1,9 @@
 #include "mds/replica/log/batch.h"
 
+#include <algorithm>
+
 #include "mds/state/model/command_record.h"
+#include "mds/state/model/keys.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
 #include "trainfs/base/logging.h"
@@ -77,7 +80,15 @@ std::optional<std::vector<Applied>> tryApplyShort(Store& store,
   return results;
 }
 
-void applyEntry(Store& store, const LogEntry& entry, uint64_t index) {
+bool needsCheckpoint(const std::vector<Command>& commands) {
+  return std::ranges::any_of(commands, [](const Command& command) {
+    const auto* op = std::get_if<StoreKeysOp>(&command.op);
+    const auto isAuthorities = [](const auto& record) { return record.first == kAuthoritiesKey; };
+    return op != nullptr && std::ranges::any_of(op->records, isAuthorities);
+  });
+}
+
+bool applyEntry(Store& store, const LogEntry& entry, uint64_t index) {
   LogPosition at{index, entry.term};
   if (entry.kind == LogEntry::Kind::kCommands) {
     std::vector<Command> commands;
@@ -85,12 +96,13 @@ void applyEntry(Store& store, const LogEntry& entry, uint64_t index) {
     std::vector<const Command*> all;
     for (auto& command : commands) all.push_back(&command);
     applyCommands(store, all, at, [] { return true; });  // they may have been acknowledged
-    return;
+    return needsCheckpoint(commands);
   }
   auto txn = store.begin();
   if (entry.kind == LogEntry::Kind::kMembers) setMembers(*txn, index, *entry.bytes);
   setPosition(*txn, at);
   txn->commit();
+  return entry.kind == LogEntry::Kind::kMembers;  // it also saves the ReplicaGroup
 }
 
 }  // namespace trainfs::mds

@@ -29,7 +29,10 @@ std::vector<Applied> applyBatch(Store& store, const std::vector<const Command*>&
 std::optional<std::vector<Applied>> tryApplyShort(Store& store,
                                                   const std::vector<Command>& commands,
                                                   const LogPosition& at);
-// As applyBatch(), for an entry of any kind, as the log has it.
-void applyEntry(Store& store, const LogEntry& entry, uint64_t index);
+// A restarted replica signs its key from the last checkpoint, and needs that key to learn which
+// entries are committed. So a change of the authorities is applied only with a checkpoint.
+bool needsCheckpoint(const std::vector<Command>& commands);
+// As applyBatch(), for an entry of any kind, as the log has it. True: a checkpoint must follow.
+bool applyEntry(Store& store, const LogEntry& entry, uint64_t index);
 
 }  // namespace trainfs::mds

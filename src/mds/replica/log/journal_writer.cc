@@ -115,7 +115,8 @@ void JournalWriter::reportAppends() {
 std::optional<std::vector<Applied>> JournalWriter::tryApplyOnLoop(
     uint64_t index, const LogEntry& entry, const std::vector<Command>& commands) {
   if (answered_ != added_ || commands.empty() || changesIn(commands) > kChangesOnLoopMax ||
-      entry.bytes->size() > kEntryBytesOnLoopMax || journal_.store().damage().isFound())
+      entry.bytes->size() > kEntryBytesOnLoopMax || journal_.store().damage().isFound() ||
+      needsCheckpoint(commands))
     return std::nullopt;
   const auto begun = std::chrono::steady_clock::now();
   auto results = tryApplyShort(journal_.store(), commands, {index, entry.term});
@@ -246,31 +247,44 @@ std::vector<Applied> JournalWriter::applyWhenThereIsRoom(uint64_t index, const L
                                                          const std::vector<Command>& commands) {
   std::vector<const Command*> all;
   for (auto& command : commands) all.push_back(&command);
-  for (;;) {
+  std::vector<Applied> results;
+  bool checkpoints = needsCheckpoint(commands);
+  auto begun = std::chrono::steady_clock::now();
+  for (;; begun = std::chrono::steady_clock::now()) {
     try {
-      auto begun = std::chrono::steady_clock::now();
-      std::vector<Applied> results;
       if (all.empty())
-        applyEntry(journal_.store(), entry, index);
+        checkpoints = applyEntry(journal_.store(), entry, index);
       else
         results = applyBatch(journal_.store(), all, {index, entry.term});
-      // A replay would stop at a command that has failed on a damaged page.
-      auto failed = [](const Applied& one) { return one.failure != nullptr; };
-      if (entry.kind == LogEntry::Kind::kMembers ||
-          (journal_.store().damage().isFound() && std::ranges::any_of(results, failed)))
-        journal_.checkpoint();  // it also saves the ReplicaGroup
-      look();  // before the next is logged
-      if (timers_ != nullptr) timers_->store.add(std::chrono::steady_clock::now() - begun, false);
-      return results;
+      break;  // whatever fails from here on must not apply it again
     } catch (kj::Exception& e) {
       if (e.getType() != kj::Exception::Type::OVERLOADED) throw;
       spdlog::warn("commands are waiting for free space: {}", words(e));
     }
-    journal_.checkpoint();  // what was freed since the last one can be used then
-    look();
-    std::unique_lock lock(mutex_);
-    if (wake_.wait_for(lock, kRoomPause, [this] { return stopping_; })) return {};
+    if (!awaitRoom()) return {};
   }
+  // A replay would stop at a command that has failed on a damaged page.
+  const auto& damage = journal_.store().damage();
+  auto failed = [](const Applied& one) { return one.failure != nullptr; };
+  if (checkpoints || (damage.isFound() && std::ranges::any_of(results, failed)))
+    journal_.checkpoint();
+  // A checkpoint leaves out what finds no room.
+  while (checkpoints && entry.kind == LogEntry::Kind::kCommands && !damage.stopsReplica() &&
+         journal_.lastCheckpoint().last.index < index) {
+    spdlog::warn("a change of the authorities is waiting for free space in the metadata store");
+    if (!awaitRoom()) return {};
+  }
+  look();  // before the next is logged
+  if (timers_ != nullptr) timers_->store.add(std::chrono::steady_clock::now() - begun, false);
+  return results;
+}
+
+// Returns false if the server is stopping.
+bool JournalWriter::awaitRoom() {
+  journal_.checkpoint();  // what was freed since the last one can be used then
+  look();
+  std::unique_lock lock(mutex_);
+  return !wake_.wait_for(lock, kRoomPause, [this] { return stopping_; });
 }
 
 }  // namespace trainfs::mds

@@ -75,6 +75,7 @@ class JournalWriter final : public ReplicaStorage {
   void write();
   void readForever();
   void ring(std::unique_lock<std::mutex>& lock);
+  bool awaitRoom();
   void look();
   std::vector<Applied> applyWhenThereIsRoom(uint64_t index, const LogEntry& entry,
                                             const std::vector<Command>& commands);

@@ -10,10 +10,10 @@
 
 #include "auth/certificates.h"
 #include "auth/key_info.h"
+#include "mds/state/model/keys.h"
 
 namespace trainfs::mds {
 
-inline constexpr std::string_view kAuthoritiesKey = "Cauth/authorities";
 inline constexpr std::string_view kKeyRecordsPrefix = "Cauth/key/";
 std::string keyRecordKey(uint64_t id);
 

@@ -234,6 +234,7 @@ inline constexpr std::string_view kLeastGenerationKey = "CleastGeneration";
 inline constexpr std::string_view kRecoveredAtKey = "Crecovered";
 inline constexpr std::string_view kClusterConfigKey = "Ccluster";
 inline constexpr std::string_view kAuthPrefix = "Cauth/", kAuthPolicyKey = "Cauth/policy";
+inline constexpr std::string_view kAuthoritiesKey = "Cauth/authorities";
 inline constexpr std::string_view kOstsPrefix = "Cost/";
 std::string ostKey(uint32_t index);
 std::string ostCommitsKey(uint32_t index);
