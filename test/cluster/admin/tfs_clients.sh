@@ -37,3 +37,12 @@ expect_soon connected field "$a" state
 expect "$bystander" field "$b" session
 echo again >"$b/file"
 expect_soon again cat "$a/file"
+
+[ "$TRAINFS_FORM" = full ] || exit 0
+echo "-- a session that is ending does not make a name ambiguous"
+is_ending_or_gone() { ! grep -q "connected .*$host:$b\$" <("$tfs" clients "$a"); }
+minicluster kill client1
+"$tfs" clients evict "$host:$b" "$(cluster_source)" &
+until_true 30 is_ending_or_gone
+"$tfs" clients evict "$host" "$(cluster_source)"
+wait $!

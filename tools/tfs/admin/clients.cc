@@ -109,20 +109,22 @@ int evict(const Mount& mount, const std::string& word) {
   const auto mdts = fetchSessions(mount, error);
   std::vector<std::pair<const Mount*, SessionStatus>> chosen;
   std::set<uint32_t> indexes;
+  bool sharesMdt = false;
   std::set<std::string> names;
   for (const auto& mdt : mdts) {
     for (const auto& session : mdt.sessions) {
       if (!isNamedBy(session, word)) continue;
       chosen.emplace_back(&mdt.source, session);
-      indexes.insert(mdt.index);
+      if (session.ending) continue;
+      if (!indexes.insert(mdt.index).second) sharesMdt = true;
       names.insert(session.clientName);
     }
   }
   if (chosen.empty() && error == 0)
     return failure(kClients.name, "there is no client '" + word + "'; 'tfs clients' lists them",
                    ENOENT);
-  // One client has one name, and at most one session with each MDT.
-  if (names.size() > 1 || indexes.size() < chosen.size())
+  // One client has one name, and with each MDT at most one session that is not ending.
+  if (names.size() > 1 || sharesMdt)
     return failure(
         kClients.name,
         "'" + word + "' matches several clients; give HOST:MOUNTPOINT or a session number", EINVAL);
