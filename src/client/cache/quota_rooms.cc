@@ -23,10 +23,9 @@ QuotaRooms::Verdict QuotaRooms::take(Taken& file, const Owners& owners, uint64_t
     const auto before = std::exchange(claim.takesWhenAsked, takes);
     if (!before) return Verdict::kAskMds;
     if (bytes > room) return Verdict::kExceeded;
-    claim.idleRounds = *before == takes ? claim.idleRounds + 1 : 0;
-    const bool overdraws = claim.idleRounds != 0
-                               ? claim.idleRounds > kIdleRoundsMax
-                               : ++claim.lostGrants > kLostGrantsMax && taken <= room;
+    claim.wasIdle = *before == takes;
+    const bool overdraws = claim.wasIdle ? ++claim.idleRounds > kIdleRoundsMax
+                                         : ++claim.lostGrants > kLostGrantsMax && taken <= room;
     if (!overdraws) return Verdict::kAskMds;
   }
   if (bytes != 0) ++takes;

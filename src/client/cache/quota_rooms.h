@@ -35,11 +35,12 @@ class QuotaRooms {
   struct Claim {
     std::optional<uint64_t> takesWhenAsked;
     uint32_t lostGrants = 0;
-    uint32_t idleRounds = 0;  // in a row, in which writes in flight have held the grant
+    uint32_t idleRounds = 0;  // in which writes in flight have held the grant
+    bool wasIdle = false;     // the last round
 
     // Before the next request. All pauses add up to a second.
     std::chrono::milliseconds pause() const {
-      return std::chrono::milliseconds(idleRounds < 2 ? 0 : 1 << (idleRounds - 1));
+      return std::chrono::milliseconds(!wasIdle || idleRounds < 2 ? 0 : 1 << (idleRounds - 1));
     }
   };
   enum class Verdict : uint8_t { kTaken, kAskMds, kExceeded };

@@ -150,6 +150,13 @@ TEST_CASE("a write waits for a grant that a write in flight holds, but not for e
   SECTION("that write is stuck") {
     CHECK(rooms.take(waiting, owners, 1, claim) == Verdict::kTaken);
   }
+  SECTION("another write overdraws the grant first") {
+    QuotaRooms::Claim other = claim;
+    REQUIRE(rooms.take(slow, owners, 1, other) == Verdict::kTaken);
+    REQUIRE(rooms.take(waiting, owners, 1, claim) == Verdict::kAskMds);
+    CHECK(claim.pause().count() == 0);
+    CHECK(rooms.take(waiting, owners, 1, claim) == Verdict::kTaken);
+  }
 }
 
 TEST_CASE("a withdrawn write asks for no further grant", "[client]") {
