@@ -106,9 +106,10 @@ void ScrubPass::restoreMissingFragments(ChainId group, WorkerThread& worker) {
       continue;
     }
     for (const ObjectId& fragment : (*page)->objects) {
-      const ScrubStep step = call(fragment, [group, fragment](DataWorker& own, uint32_t ost) {
+      const auto restore = [group, fragment](DataWorker& own, uint32_t ost) {
         return scrubMissingFragment(own, ost, group, fragment);
-      });
+      };
+      const ScrubStep step = callWithGroup(fragment, restore);
       if (step.foundCorrupt)
         count(fragment, step.error == 0 ? Finding::kRepaired : Finding::kCorrupt);
       if (step.error != 0)
@@ -179,10 +180,12 @@ ScrubStep ScrubPass::verifyPiece(const ObjectId& object, uint64_t block) {
 }
 
 ScrubPass::Finding ScrubPass::compareCopies(const ObjectId& object) {
+  const auto compare = [object](DataWorker& worker, uint32_t ost) {
+    return scrubCopies(worker, ost, object);
+  };
   for (auto deadline = Clock::now() + kRetryTimeout;;) {
-    const ScrubStep step = call(object, [object](DataWorker& worker, uint32_t ost) {
-      return scrubCopies(worker, ost, object);
-    });
+    const ScrubStep step =
+        fragmentOf(object) ? callWithGroup(object, compare) : call(object, compare);
     if (!step.chain) return Finding::kFine;
     if (step.error == 0) stalled_.erase(*step.chain);
     if (step.foundCorrupt && step.error != 0 && fragmentOf(object)) {
@@ -225,6 +228,20 @@ ScrubStep ScrubPass::call(const ObjectId& object, Step step) {
       });
   if (stop_.stop_requested()) throw Stopped{};
   return *result;
+}
+
+// A change of the row interrupts a step that asks the other members, and the scrub after a loss
+// begins amid such changes. It does not wait for a member that is down.
+ScrubStep ScrubPass::callWithGroup(const ObjectId& fragment, const Step& step) {
+  const auto isDown = [](const ChainMember& member) { return member.complete && !member.serves(); };
+  for (auto deadline = Clock::now() + kRetryTimeout;;) {
+    const ScrubStep result = call(fragment, step);
+    if (!result.chain || (result.error != ESTALE && result.error != EAGAIN)) return result;
+    const ChainEpochPtr epoch = chainEpochOf(ost_, *result.chain);
+    if (!epoch || !epoch->serves() || std::ranges::any_of(epoch->row.members, isDown) ||
+        !awaitRetry(result.chain, deadline))
+      return result;
+  }
 }
 
 // Waits until this OST serves the chain. Returns false if an earlier wait has timed out, so that a

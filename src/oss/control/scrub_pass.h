@@ -52,6 +52,7 @@ class ScrubPass {
   void restoreMissingFragments(ChainId group, WorkerThread& worker);
 
   ScrubStep call(const ObjectId& object, Step step);
+  ScrubStep callWithGroup(const ObjectId& fragment, const Step& step);
   bool awaitChain(ChainId chain, uint32_t servingLeast, uint32_t epochLeast,
                   Clock::time_point& deadline);
   bool awaitRetry(std::optional<ChainId> chain, Clock::time_point& deadline);

@@ -154,8 +154,8 @@ Task<Result<bool>> FragmentRepair::compare() {
   const auto usable = co_await findSourcesIfUsable();
   if (!usable) co_return usable;
   if (!*usable) co_return co_await replace();
-  if (!sources_.isConfirmed())
-    co_return Errno(sources_.awaitsMember() || sources_.isBeingEncoded() ? EAGAIN : EIO);
+  if (!sources_.isConfirmed() && sources_.isBeingEncoded()) co_return Errno(EINPROGRESS);
+  if (!sources_.isConfirmed()) co_return Errno(sources_.awaitsMember() ? EAGAIN : EIO);
   for (uint64_t first = 0; first < sources_.shape().blocks(); first += kSegmentBlocks) {
     if (auto status = mayContinue(); !status) co_return status.error();
     co_await loadTable(first);

@@ -37,7 +37,7 @@ class FragmentRepair {
   Task<Result<bool>> repair(std::vector<BlockRange> ranges);
   // Compares the length with the other fragments', and a data fragment's checksums or a parity
   // fragment's table with the checksums from encoding. It also computes a sample of the parity
-  // again. It repairs what differs.
+  // again. It repairs what differs. EINPROGRESS: the object is being encoded.
   Task<Result<bool>> compare();
 
  private:

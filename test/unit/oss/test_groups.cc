@@ -320,7 +320,7 @@ TEST_CASE("a scrub reports an object with too few fragments", "[oss][parity]") {
   GroupFixture f;
   const auto compare = [&] { return f.compare(0).errnoOrZero(); };
   REQUIRE(f.seal(0, f.row.epoch) == 0);
-  CHECK(compare() == EAGAIN);
+  CHECK(compare() == EINPROGRESS);
   f.sealAll();
   CHECK(compare() == 0);
   for (const uint32_t i : {1, 2, 3})

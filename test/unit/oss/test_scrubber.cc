@@ -1,7 +1,12 @@
-// The scrubber on single copies, behind real data workers.
+// The scrubber of one OST, behind real data workers.
+#include <poll.h>
+#include <unistd.h>
+
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <fstream>
 
+#include "group_fixture.h"
 #include "lib/cpp/eventually.h"
 #include "oss/control/scrubber.h"
 #include "worker_fixture.h"
@@ -10,23 +15,15 @@ namespace trainfs::scrubber_test {
 
 using namespace trainfs::oss;
 
-// Serves the OST that a StoreFixture has filled.
+// Serves an OST that a fixture has filled.
 class ScrubbedServer {
  public:
   explicit ScrubbedServer(StoreFixture& filled) {
     filled.abandon();
-    auto ost = std::make_unique<Ost>();
-    ost->name = "test-OST0000";
-    ost->directory = filled.path();
-    ost->index = std::make_unique<ObjectIndex>(filled.path() + "/index", filled.note());
-    ost->leases[0].begin(inAnHour());
-    osts_.push_back(std::move(ost));
-    for (uint32_t i = 0; i < kWorkers; ++i)
-      workers_.push_back(std::make_unique<WorkerThread>(
-          WorkerConfig{.number = i, .count = kWorkers}, listenOn("127.0.0.1", 0).socket, osts_,
-          sessions_, verifier_));
-    restartScrubber();
+    serve(filled.path(), filled.note());
   }
+  explicit ScrubbedServer(const test::TempDir& disk) { serve(disk.path(), disk / "note"); }
+  ChainBoard& chains() { return osts_[0]->chains; }
   void restartScrubber() { scrubber_.emplace(*osts_[0], workers_); }
   Scrubber& scrubber() { return *scrubber_; }
   ScrubStatus finished() {
@@ -41,6 +38,20 @@ class ScrubbedServer {
   }
 
  private:
+  void serve(const std::string& directory, const std::string& note) {
+    auto ost = std::make_unique<Ost>();
+    ost->name = "test-OST0000";
+    ost->directory = directory;
+    ost->index = std::make_unique<ObjectIndex>(directory + "/index", note);
+    ost->leases[0].begin(inAnHour());
+    osts_.push_back(std::move(ost));
+    for (uint32_t i = 0; i < kWorkers; ++i)
+      workers_.push_back(std::make_unique<WorkerThread>(
+          WorkerConfig{.number = i, .count = kWorkers}, listenOn("127.0.0.1", 0).socket, osts_,
+          sessions_, verifier_));
+    restartScrubber();
+  }
+
   static constexpr uint32_t kWorkers = 2;
   std::vector<std::unique_ptr<Ost>> osts_;
   SessionTable sessions_;
@@ -101,6 +112,34 @@ TEST_CASE("an interrupted scrub resumes within an object") {
   REQUIRE(status.bytesDone == kMiB + 15);
   REQUIRE(status.objectsDone == 2);
   REQUIRE(status.corrupt == 0);
+}
+
+TEST_CASE("a scrub repeats the comparison of a fragment after a change of its group") {
+  auto group = std::make_unique<groups_test::GroupFixture>();
+  group->sealAll();
+  const auto disk = group->nodes[0]->directory;
+  ChainRow row = group->row;
+  group.reset();
+  ScrubbedServer server(*disk);
+  const Listener silent = listenOn("127.0.0.1", 0);
+  std::map<uint32_t, PeerAddress> peers;
+  for (const ChainMember& member : row.members)
+    peers[member.ost] = {.host = "127.0.0.1", .ports = {silent.port}};
+  server.chains().apply(0, {row}, peers);
+  server.scrubber().start();
+  pollfd asked{.fd = silent.socket, .events = POLLIN, .revents = 0};
+  REQUIRE(test::eventually([&] { return poll(&asked, 1, 0) == 1; }, std::chrono::seconds(30)));
+
+  // Only members that are down may still have their fragments.
+  const bool areLost = GENERATE(true, false);
+  for (ChainMember& member : std::span(row.members).subspan(1)) {
+    member.state = MemberState::kOffline;
+    member.complete = !areLost;
+  }
+  ++row.epoch;
+  server.chains().apply(0, {row}, peers);
+  CHECK(server.finished().corrupt == (areLost ? 1 : 0));
+  close(silent.socket);
 }
 
 TEST_CASE("a scrub runs although its record is corrupt and cannot be written") {
