@@ -231,7 +231,8 @@ ScrubStep ScrubPass::call(const ObjectId& object, Step step) {
 }
 
 // A change of the row interrupts a step that asks the other members, and the scrub after a loss
-// begins amid such changes. It does not wait for a member that is down.
+// begins amid such changes. It does not wait for a member that is down, and a member that is silent
+// delays the pass only once.
 ScrubStep ScrubPass::callWithGroup(const ObjectId& fragment, const Step& step) {
   const auto isDown = [](const ChainMember& member) { return member.complete && !member.serves(); };
   for (auto deadline = Clock::now() + kRetryTimeout;;) {
@@ -239,8 +240,9 @@ ScrubStep ScrubPass::callWithGroup(const ObjectId& fragment, const Step& step) {
     if (!result.chain || (result.error != ESTALE && result.error != EAGAIN)) return result;
     const ChainEpochPtr epoch = chainEpochOf(ost_, *result.chain);
     if (!epoch || !epoch->serves() || std::ranges::any_of(epoch->row.members, isDown) ||
-        !awaitRetry(result.chain, deadline))
+        silentGroups_.contains(*result.chain) || !awaitRetry(result.chain, deadline))
       return result;
+    if (Clock::now() >= deadline) silentGroups_.insert(*result.chain);
   }
 }
 

@@ -69,6 +69,7 @@ class ScrubPass {
   const Clock::time_point resyncDeadline_ = Clock::now() + std::chrono::days(1);
   Clock::time_point paidUntil_ = Clock::now();
   std::set<ChainId> stalled_;  // a wait for them has timed out, and nothing has succeeded since
+  std::set<ChainId> silentGroups_;  // callWithGroup() has timed out for them in this pass
   uint64_t uncompared_ = 0;
 };
 
