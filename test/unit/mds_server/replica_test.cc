@@ -321,6 +321,37 @@ TEST_CASE_METHOD(WrittenJournal, "a change of the authorities waits until a chec
   CHECK(appliedCount(*journal->store().snapshot()) == before + 1);
 }
 
+TEST_CASE("a writer that stops on a full store applies nothing behind the entry that waits") {
+  auto io = kj::setupAsyncIo();
+  const test::TempDir dir;
+  const auto journal = WrittenJournal::open(dir.path());
+  std::optional<JournalWriter> writer(std::in_place, *journal, io.unixEventPort);
+  const uint64_t index = kFirstPosition.index + 1;
+  const Command first = makeDir("first", 100), second = makeDir("second", 101);
+  const std::vector entries{WrittenJournal::entryOf(first), WrittenJournal::entryOf(second)};
+  writer->append(index, entries).wait(io.waitScope);
+
+  std::optional<test::FullFile> full(dir / "data.mdb");
+  {
+    const auto txn = journal->store().begin();
+    txn->put("Cfiller", std::string(BufferedStore::kRoomBytesDefault, 'x'));
+    txn->commit();
+  }
+  const uint64_t before = test::FullFile::refusals();
+  const auto waiting = writer->apply(index, entries[0], {});
+  const auto behind = writer->apply(index + 1, entries[1], {});
+  REQUIRE(test::eventually([&] { return test::FullFile::refusals() > before; },
+                           std::chrono::seconds(30)));
+  full.reset();
+  writer.reset();
+
+  // The first entry is applied only if it has found the room before the stop.
+  const auto view = journal->store().snapshot();
+  const bool hasFirst = lookup(*view, kRootInode, "first").ok();
+  CHECK(lookup(*view, kRootInode, "second").ok() == hasFirst);
+  CHECK(prefixOf(*view).last.index == (hasFirst ? index + 1 : index - 1));
+}
+
 TEST_CASE("an entry that is too long for a short transaction is left to the writer") {
   MemStore below;
   formatStore(below);

@@ -242,9 +242,10 @@ void JournalWriter::look() {
 }
 
 // What was committed and does not fit waits until it does: the reserve was taken by others. If the
-// server is stopped meanwhile, its next start applies it.
+// server is stopped meanwhile, its next start applies it and the entries behind it.
 std::vector<Applied> JournalWriter::applyWhenThereIsRoom(uint64_t index, const LogEntry& entry,
                                                          const std::vector<Command>& commands) {
+  if (hasStoppedApplying_) return {};
   std::vector<const Command*> all;
   for (auto& command : commands) all.push_back(&command);
   std::vector<Applied> results;
@@ -279,12 +280,14 @@ std::vector<Applied> JournalWriter::applyWhenThereIsRoom(uint64_t index, const L
   return results;
 }
 
-// Returns false if the server is stopping.
+// Returns false if the server is stopping. Nothing may be applied after that, even if room appears:
+// the store's position would pass the entry that has waited.
 bool JournalWriter::awaitRoom() {
   journal_.checkpoint();  // what was freed since the last one can be used then
   look();
   std::unique_lock lock(mutex_);
-  return !wake_.wait_for(lock, kRoomPause, [this] { return stopping_; });
+  hasStoppedApplying_ = wake_.wait_for(lock, kRoomPause, [this] { return stopping_; });
+  return !hasStoppedApplying_;
 }
 
 }  // namespace trainfs::mds

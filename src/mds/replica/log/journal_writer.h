@@ -21,7 +21,7 @@ class JournalWriter final : public ReplicaStorage {
  public:
   // `timers`: outlive it; null: nobody counts.
   JournalWriter(Journal& journal, kj::UnixEventPort& port, StorageTimers* timers = nullptr);
-  // What was asked for is still done; its promises are dropped.
+  // What was asked for is still done, unless it waits for room; its promises are dropped.
   ~JournalWriter() noexcept(false) override;
 
   Store& store() override { return journal_.store(); }
@@ -85,6 +85,7 @@ class JournalWriter final : public ReplicaStorage {
   StorageTimers* const timers_;
   std::atomic<Room> room_ = Room::kPlenty;
   uint64_t added_ = 0, answered_ = 0;  // the numbers of the last such jobs; the event loop's
+  bool hasStoppedApplying_ = false;    // the writer's; see awaitRoom()
 
   std::mutex mutex_;              // over what follows, to isRung_
   std::condition_variable wake_;  // of the writer
