@@ -78,8 +78,9 @@ says 0 "reading it downloads it" data_version "$data/large"
 cmp source/large "$data/large"
 
 stop_agent
+# A new leader gives the agents some seconds to return. Until then, these commands would wait for one.
+until_true 60 has_finding degraded:bucket_no_agent
 says 6 "no agent has the bucket" pack --jsonl rows "$data/rows" "$mnt/rows"
 says 6 "no agent has the bucket" warmup "$data/rows"
 says 6 "no agent has the bucket" hsm_restore "$data/rows/1.jsonl"
-until_true 60 has_finding degraded:bucket_no_agent
 says 1 "no agent has it" doctor --duration 2 "$mnt"
