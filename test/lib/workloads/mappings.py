@@ -77,6 +77,7 @@ def stores_do_not_undo_writes():
     def store(barrier, path, done):
         with open(path, "r+b") as file, mmap.mmap(file.fileno(), PAGE) as memory:
             barrier.wait()
+            memory[0] = 1  # The writer may have finished already.
             while not done.value:
                 memory[0] = 1
             # A store to bytes that a write has covered must count as well.
@@ -96,7 +97,8 @@ def stores_do_not_undo_writes():
             make(f"{ONE}/{name}", bytes(PAGE))
             together((store, f"{ONE}/{name}", done), (write, f"{ONE}/{name}", flags, done))
             for mount in ONE, OTHER:
-                assert content(f"{mount}/{name}")[: slots + 1] == b"\1s" + b"w" * (slots - 1), (flags, mount)
+                found = content(f"{mount}/{name}")[: slots + 1]
+                assert found == b"\1s" + b"w" * (slots - 1), (flags, mount, found)
 
 
 def mappings_follow_growth():
