@@ -85,6 +85,8 @@ def draw_calls(draw, seen, scratch):
     one, two, flag, seed = choose(), choose(), draw.random() < 0.5, draw.random()
     data, mode, pattern = draw.randbytes(draw.randrange(60)), draw.choice(MODES), draw.choice(PATTERNS)
     start, end, depth = draw.choice([None, 0, 3, -5]), draw.choice([None, 100]), draw.choice([None, 1, 2])
+    if end and start == -5:
+        end = 1 << 20  # The local file system raises ValueError if the start is beyond the end.
     calls = {
         "pipe": lambda fs, at: fs.pipe_file(at(one), data, mode="create" if flag else "overwrite"),
         "open": lambda fs, at: use_file(fs, at(one), mode, seed),
