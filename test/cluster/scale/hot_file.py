@@ -71,19 +71,25 @@ def await_spread(read, clients, length, places):
 
 
 def diagnose(volumes):
-    stop = threading.Event()
+    """The doctor judges files by the reports of the last two seconds. So each process reads steadily, in calls that are
+    short even on a busy machine.
+    """
+    stop, piece_bytes = threading.Event(), 4 * MIB
 
-    def load():
+    def load(volume):
         while not stop.is_set():
-            read_at_once(read_by_library, volumes, len(CONTENT))
+            with volume.fopen(MODEL, "rb") as file:
+                for start in range(0, len(CONTENT), piece_bytes):
+                    assert file.read(piece_bytes) == CONTENT[start : start + piece_bytes]
 
-    with ThreadPoolExecutor(1) as pool:
-        loading = pool.submit(load)
+    with ThreadPoolExecutor(len(volumes)) as pool:
+        loading = [pool.submit(load, volume) for volume in volumes]
         try:
             report = subprocess.run(["tfs", "doctor", "--json", MOUNTS[0]], stdout=subprocess.PIPE, check=False).stdout
         finally:
             stop.set()
-        loading.result()
+        for each in loading:
+            each.result()
     return [finding for finding in json.loads(report)["findings"] if finding["check"] == "striping"]
 
 
