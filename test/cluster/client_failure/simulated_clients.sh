@@ -1,4 +1,5 @@
 # Real clients and metadata servers under seeded schedules of faults: the short form of `tools/sim clients`.
+# Time limit: 1800 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 seeded
