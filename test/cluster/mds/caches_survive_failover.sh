@@ -3,6 +3,7 @@
 . "$ROOT/test/cluster/lib.sh"
 other=$WORK/other
 . "$ROOT/test/lib/harness/replication.sh"
+. "$ROOT/test/lib/harness/pinned_pages.sh"
 start_cluster 2 "$mnt" "$other"
 lengthen_client_leases "$mnt" "$other" # A client rightly drops its caches if the failover outlasts its lease.
 mkdir "$other"/{dataset,listed,missed,read,shared}
@@ -20,6 +21,7 @@ reads() { counter "$mnt" request.read; }
 for way in kill transfer stop; do
   name=$(await_leader)
   cat "$mnt"/dataset/* "$mnt/read/file" >/dev/null
+  pin_pages "$mnt"/dataset/*
   ls "$mnt/listed" >/dev/null
   read_shared >/dev/null
   [ ! -e "$mnt/missed/$way" ] || fail "it is there already"

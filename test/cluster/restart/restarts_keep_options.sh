@@ -8,6 +8,8 @@
 . "$ROOT/test/lib/harness/restart.sh"
 # shellcheck source=test/lib/harness/side_by_side.sh
 . "$ROOT/test/lib/harness/side_by_side.sh"
+# shellcheck source=test/lib/harness/pinned_pages.sh
+. "$ROOT/test/lib/harness/pinned_pages.sh"
 data=$WORK/data
 head -c 1M /dev/urandom >"$data"
 # holds_data DESCRIPTOR: without the page cache.
@@ -32,6 +34,7 @@ page_cache() {
   exec 5<"$mnt/open"
   cmp "$data" "$mnt/open"
   cmp "$data" "$mnt/closed"
+  pin_pages "$mnt/open" "$mnt/closed"
   [ "$(counter "$mnt" bytes.read)" -ge $((2 << 20)) ] || fail "the counter does not count these reads"
   for round in $(seq "$(by_form 2 20)"); do
     # Each restart has an access time to send first.

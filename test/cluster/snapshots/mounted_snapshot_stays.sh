@@ -10,6 +10,8 @@
 . "$ROOT/test/lib/harness/snapshot_mounts.sh"
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
+# shellcheck source=test/lib/harness/pinned_pages.sh
+. "$ROOT/test/lib/harness/pinned_pages.sh"
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
 # shellcheck source=test/lib/harness/library.sh
@@ -70,7 +72,7 @@ else
 fi
 
 echo "-- its data moves under a reader, and the source changes"
-lock_pages "$snap/warm"
+pin_pages "$snap/warm"
 (while [ ! -e moved ]; do cmp original <(dd if="$snap/remote/file" bs=1M iflag=direct status=none); done) &
 reader=$!
 python3 - "$snap/remote/file" <<'END' &
@@ -122,6 +124,4 @@ fails_with "Input/output error" stat "$snap/unseen/file"
 cmp original "$snap/warm"
 fails_with "its snapshot is gone" "$tfs" check mount "$snap"
 grep -q "the snapshot was deleted" "$WORK/snap.log" || fail "the client has not logged the loss"
-kill $locker
-wait $locker || true
 umount "$snap"

@@ -27,17 +27,3 @@ freeze_client() {
 
 # drop_pages DIRECTORY: of all files in it.
 drop_pages() { find "$1" -type f -exec dd if={} iflag=nocache count=0 status=none \;; }
-
-# lock_pages FILE: the kernel does not reclaim them while the process $locker lives. An invalidation still drops them.
-lock_pages() {
-  /usr/bin/python3 -c '
-import ctypes, mmap, signal, sys
-file = open(sys.argv[1], "rb")
-mapping = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
-assert ctypes.CDLL(None).mlockall(1) == 0  # MCL_CURRENT
-print("locked", flush=True)
-signal.pause()' "$1" >"$WORK/locked" &
-  locker=$!
-  at_exit=("kill $locker" "${at_exit[@]}")
-  until_true 60 test -s "$WORK/locked"
-}
