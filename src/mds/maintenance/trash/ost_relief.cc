@@ -1,5 +1,7 @@
 #include "mds/maintenance/trash/ost_relief.h"
 
+#include <kj/debug.h>
+
 #include <algorithm>
 #include <functional>
 
@@ -57,15 +59,26 @@ void OstRelief::addPurgeableChains(OstPurge& purge) const {
   for (const ChainRow& row : parts_.osts.map().chains) add(row.id.value);
 }
 
+// A new leader of another MDT than 0 gets the rows from MDT0, and may serve before that.
+bool OstRelief::knowsKeptChains() const {
+  const auto census = figures_.census();
+  return figures_.hasCounted() && std::ranges::none_of(census->chains, [&](const auto& each) {
+           return allMembersOf(parts_.osts, each.first).empty();
+         });
+}
+
 // ---- shares ----
 
+// The MDTs learn at different times that an OST is back. So what a user holds there must not depend
+// on its state, or the MDT that learns it first would see only its own users.
 std::vector<TrashShare> OstRelief::ownShares(const Osts& osts) const {
   const auto census = figures_.census();
   std::map<uint32_t, std::map<uint32_t, TrashShare>> byOst;  // and by uid
   for (const auto& [id, chain] : census->chains) {
-    for (const uint32_t ost : writtenMembersOf(parts_.osts, id)) {
+    for (const uint32_t ost : allMembersOf(parts_.osts, id)) {
       if (!osts.contains(ost)) continue;
-      const bool isPurgeable = canDestroyOn(id);
+      const bool isPurgeable =
+          canDestroyOn(id) && std::ranges::count(writtenMembersOf(parts_.osts, id), ost) != 0;
       for (const auto& [uid, amount] : chain.users) {
         byOst[ost][uid].held += amount;
         if (isPurgeable) byOst[ost][uid].purgeable += amount;
@@ -104,6 +117,7 @@ kj::Promise<TrashShares> OstRelief::shares(std::vector<uint32_t> osts) {
   co_await destroyGarbage();
   const auto began = parts_.timer.now();
   co_await figures_.recount();
+  KJ_REQUIRE(knowsKeptChains(), "this leader does not have the chain table yet");
   const Osts wanted(osts.begin(), osts.end());
   result.shares = ownShares(wanted);
   for (const uint32_t ost : wanted)
@@ -150,8 +164,9 @@ kj::Promise<void> OstRelief::destroyGarbage() {
 
 kj::Promise<std::vector<uint32_t>> OstRelief::freeSpace(std::vector<uint32_t> chains) {
   if (!figures_.isActive()) co_return std::vector<uint32_t>();
+  const bool mayLackRows = !knowsKeptChains();
   std::erase_if(chains, [&](uint32_t chain) {
-    return isReplicated({chain}) ? parts_.osts.chain({chain}) == nullptr
+    return isReplicated({chain}) ? parts_.osts.chain({chain}) == nullptr && !mayLackRows
                                  : parts_.osts.find(chain) == nullptr;
   });
   refusedChains_.insert(chains.begin(), chains.end());
@@ -218,6 +233,8 @@ void OstRelief::findShortOsts(Round& round, const Osts& measured) {
     }
   };
   add(mdt_, ownShares(measured));
+  // Only the reply of MDT0 tells a new leader which other MDTs there are.
+  round.lacksMdt = !knowsKeptChains() || (mdt_ != 0 && parts_.mdts.levelOfMdt0() == 0);
   for (const auto& [mdt, other] : others_) {
     round.lacksMdt |= other.round != roundsBegun_;
     if (other.round != roundsBegun_) continue;

@@ -76,7 +76,7 @@ class OstRelief {
     std::set<uint32_t> refusedChains;
     Osts refusing = {};  // the fullest members of those
     std::map<uint32_t, ShortOst> osts = {};
-    bool lacksMdt = false;                       // one has not sent its shares
+    bool lacksMdt = false;                       // the shares of one are unknown
     std::map<uint32_t, TrashAmount> freed = {};  // by OST
   };
 
@@ -94,6 +94,7 @@ class OstRelief {
   void answer(const Round& round);
 
   bool canDestroyOn(uint32_t chain) const;
+  bool knowsKeptChains() const;
   void addPurgeableChains(OstPurge& purge) const;
   std::vector<TrashShare> ownShares(const Osts& osts) const;
   bool isOverdue(const Round& round, uint32_t ost);

@@ -32,6 +32,14 @@ kj::Promise<bool> measureOneOst(OstTable& table, kj::Timer& timer, uint32_t ost)
 
 }  // namespace
 
+std::vector<uint32_t> allMembersOf(const OstTable& table, uint32_t chain) {
+  if (!isReplicated({chain})) return {chain};
+  std::vector<uint32_t> members;
+  if (const ChainRow* row = table.chain({chain}))
+    for (const ChainMember& member : row->members) members.push_back(member.ost);
+  return members;
+}
+
 std::vector<uint32_t> writtenMembersOf(const OstTable& table, uint32_t chain) {
   std::vector<uint32_t> members;
   if (!isReplicated({chain})) {

@@ -14,6 +14,9 @@
 
 namespace trainfs::mds {
 
+// The OSTs that have the chain's objects or will get them, also those that are down. None if the
+// chain is unknown.
+std::vector<uint32_t> allMembersOf(const OstTable& table, uint32_t chain);
 // The OSTs that are up and get the chain's writes.
 std::vector<uint32_t> writtenMembersOf(const OstTable& table, uint32_t chain);
 // Of these, the one that is closest to refusing a write.
