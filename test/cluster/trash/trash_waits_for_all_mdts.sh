@@ -1,5 +1,5 @@
-# An OST is short of space, and the user who holds most of its trash is on an MDT that cannot see that yet. The other user
-# loses nothing. First the OST has returned only to MDT0, and then the other MDT has restarted and lacks the chain table.
+# An OST is short of space, and a job's files take most of it. The job's MDT cannot see or free them yet, and a user on MDT0
+# loses nothing meanwhile.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/harness/own_servers.sh
@@ -11,7 +11,7 @@ cluster_without mds-replicas manager # It blocks the port of one MDS.
 . "$ROOT/test/lib/harness/trash.sh"
 # shellcheck source=test/lib/harness/rebalancing.sh
 . "$ROOT/test/lib/harness/rebalancing.sh"
-cluster_has copies || skip "the files must all be on one OST, and stay readable while it is down"
+cluster_has copies || skip "the job's files must have a copy on every OST"
 # Rules that come after the local table have no effect on loopback.
 { ip rule add pref 100 lookup local && ip rule del pref 0 && ip rule add pref 1 ipproto tcp dport 1 prohibit; } ||
   skip "this kernel cannot route by port"
@@ -23,7 +23,7 @@ start_with_trash 3
 await_osts_of_mdt1 0 1 2
 await_healthy
 
-port_of() { address_of "$1" | sed 's/.*://'; }
+port_of() { { minicluster status || true; } | sed -n "s/^$1 .*127.0.0.1:\([0-9]*\).*/\1/p"; }
 # The connections that the node has stay as they are.
 refuse_connections() { # NODE
   local port source
@@ -33,7 +33,7 @@ refuse_connections() { # NODE
   done
   ip rule add pref 20 ipproto tcp dport "$port" prohibit
 }
-accept_connections() { ip rule del pref 20; }
+accept_connections() { ip rule del pref 20 && ip rule flush pref 10; }
 free_mib() { df --output=avail -BM "$cluster/ost2" | tr -dc 0-9; }
 has_margin() { [ "$(free_mib)" -ge $margin_mib ]; }
 count_entries() { entries "$1" | wc -w; }
@@ -54,22 +54,28 @@ only_the_job_loses() {
 
 dataset=$mnt/data/set run=$mnt/run/1
 "$tfs" mkdir -i 0 "$mnt/data"
+"$tfs" setstripe --copies 1 -o 2 "$mnt/data" # MDT0 can purge these files whatever the state of the chains is.
 "$tfs" mkdir -i 1 "$mnt/run"
 write_files "$run" 32 1024
-: >"$WORK/checksums"
 write_files "$dataset" 16 128
 sync "$run"/* "$dataset"/*
 chown -R 2001 "$mnt/data"
 as_user rm -r "$dataset"
 rm -r "$run"
 
-echo "-- the OST has returned only to MDT0"
-return_to_mdt0() {
+kill_ost() {
   minicluster kill ost2
-  until_true 60 grep -q 'OST0002 is down' "$cluster/log/mdt1.log"
+  until_true 60 mdt1_misses_ost
+}
+mdt1_misses_ost() { [[ $(grep -o 'OST0002 is [a-z]*' "$cluster/log/mdt1.log" | tail -1) == *down ]]; }
+return_to_mdt0() {
   refuse_connections mdt1
   minicluster start ost2
+  until_true 60 chains_are_healthy
 }
+
+echo "-- the OST has returned only to MDT0"
+kill_ost
 only_the_job_loses return_to_mdt0
 await_healthy
 
@@ -83,6 +89,30 @@ restart_without_mdt0() {
 }
 only_the_job_loses restart_without_mdt0
 
+echo "-- the job's files were purged while the OST was down, and its resync has not removed them yet"
+empty_while_down() {
+  kill_ost
+  "$tfs" trash empty "$run"
+  "$@"
+}
+other_copies_are_gone() { [ -z "$(find "$cluster"/ost[01]/objects -type f)" ]; }
+return_without_resync() {
+  until_true 60 other_copies_are_gone
+  refuse_connections ost2
+  minicluster start ost2
+}
+only_the_job_loses empty_while_down return_without_resync
+await_healthy
+
+echo "-- the same with a single copy, which its MDT must destroy"
+run=$mnt/run/2
+"$tfs" setstripe --copies 1 -o 2 "$mnt/run"
+write_files "$run" 8 1024
+sync "$run"/*
+rm -r "$run"
+only_the_job_loses empty_while_down return_to_mdt0
+await_healthy
+
 trash_tfs=user_tfs expect "0 16 1" outcome restore "$dataset"
-files_are_intact
+grep -F "$dataset/" checksums | md5sum --quiet -c
 fsck_is_clean

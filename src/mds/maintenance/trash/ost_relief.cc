@@ -31,6 +31,8 @@ constexpr kj::Duration kVictimAwaitedMax = 12 * kj::SECONDS;
 constexpr kj::Duration kRefusedMax = 30 * kj::SECONDS, kRefusalGapMax = 3 * kj::SECONDS;
 constexpr kj::Duration kFruitlessFor = 60 * kj::SECONDS;
 constexpr size_t kReliefTurnsMax = 64, kUncountedPagesMax = 8;  // in one round
+constexpr uint32_t kLeftoversUid = UINT32_MAX;
+constexpr TrashAmount kLeftoversAmount{.bytes = uint64_t{1} << 52, .objects = uint64_t{1} << 52};
 
 }  // namespace
 
@@ -59,12 +61,13 @@ void OstRelief::addPurgeableChains(OstPurge& purge) const {
   for (const ChainRow& row : parts_.osts.map().chains) add(row.id.value);
 }
 
-// A new leader of another MDT than 0 gets the rows from MDT0, and may serve before that.
-bool OstRelief::knowsKeptChains() const {
+// A new leader of an MDT other than 0 may serve before MDT0 sends it the chain table, which arrives
+// whole. A file system with single copies alone has no table.
+bool OstRelief::knowsChains() const {
+  if (mdt_ == 0 || !parts_.osts.map().chains.empty()) return true;
   const auto census = figures_.census();
-  return figures_.hasCounted() && std::ranges::none_of(census->chains, [&](const auto& each) {
-           return allMembersOf(parts_.osts, each.first).empty();
-         });
+  const auto needsRow = [](const auto& each) { return isReplicated({each.first}); };
+  return figures_.hasCounted() && std::ranges::none_of(census->chains, needsRow);
 }
 
 // ---- shares ----
@@ -75,7 +78,7 @@ std::vector<TrashShare> OstRelief::ownShares(const Osts& osts) const {
   const auto census = figures_.census();
   std::map<uint32_t, std::map<uint32_t, TrashShare>> byOst;  // and by uid
   for (const auto& [id, chain] : census->chains) {
-    for (const uint32_t ost : allMembersOf(parts_.osts, id)) {
+    for (const uint32_t ost : holdingMembersOf(parts_.osts, id)) {
       if (!osts.contains(ost)) continue;
       const bool isPurgeable =
           canDestroyOn(id) && std::ranges::count(writtenMembersOf(parts_.osts, id), ost) != 0;
@@ -104,8 +107,22 @@ std::vector<TrashShare> OstRelief::ownShares(const Osts& osts) const {
     }
     std::ranges::sort(here, std::greater{},
                       [](const TrashShare& each) { return std::pair(each.held.bytes, each.uid); });
-    here.resize(std::min(here.size(), kTrashSharesPerOstMax));
+    here.resize(std::min(here.size(), kTrashSharesPerOstMax - 1));
     all.insert(all.end(), here.begin(), here.end());
+  }
+  return all;
+}
+
+// Purged objects that an OST still has must go before any user's files. They count as a user who
+// holds more than all others, and cannot be purged.
+std::vector<TrashShare> OstRelief::sharesAndLeftovers(const Osts& osts) const {
+  auto all = ownShares(osts);
+  const Osts outdated = findOutdatedOsts(parts_.osts);
+  const bool hasGarbage = parts_.store.snapshot()->hasAny(kGarbagePrefix);
+  for (const uint32_t ost : osts) {
+    const Ost* known = parts_.osts.find(ost);
+    if (outdated.contains(ost) || (hasGarbage && known != nullptr && !known->isWritable()))
+      all.push_back({.ost = ost, .uid = kLeftoversUid, .held = kLeftoversAmount, .purgeable = {}});
   }
   return all;
 }
@@ -117,9 +134,9 @@ kj::Promise<TrashShares> OstRelief::shares(std::vector<uint32_t> osts) {
   co_await destroyGarbage();
   const auto began = parts_.timer.now();
   co_await figures_.recount();
-  KJ_REQUIRE(knowsKeptChains(), "this leader does not have the chain table yet");
+  KJ_REQUIRE(knowsChains(), "this leader does not have the chain table yet");
   const Osts wanted(osts.begin(), osts.end());
-  result.shares = ownShares(wanted);
+  result.shares = sharesAndLeftovers(wanted);
   for (const uint32_t ost : wanted)
     if (pressures_.contains(ost) && pressures_[ost].settlesAt > began)
       result.settling.push_back(ost);
@@ -164,9 +181,8 @@ kj::Promise<void> OstRelief::destroyGarbage() {
 
 kj::Promise<std::vector<uint32_t>> OstRelief::freeSpace(std::vector<uint32_t> chains) {
   if (!figures_.isActive()) co_return std::vector<uint32_t>();
-  const bool mayLackRows = !knowsKeptChains();
   std::erase_if(chains, [&](uint32_t chain) {
-    return isReplicated({chain}) ? parts_.osts.chain({chain}) == nullptr && !mayLackRows
+    return isReplicated({chain}) ? parts_.osts.chain({chain}) == nullptr && knowsChains()
                                  : parts_.osts.find(chain) == nullptr;
   });
   refusedChains_.insert(chains.begin(), chains.end());
@@ -232,10 +248,11 @@ void OstRelief::findShortOsts(Round& round, const Osts& measured) {
           {mdt, share.uid, need.partOf(share.held), need.partOf(share.purgeable), share.oldestNs});
     }
   };
-  add(mdt_, ownShares(measured));
+  add(mdt_, sharesAndLeftovers(measured));
   // Only the reply of MDT0 tells a new leader which other MDTs there are.
-  round.lacksMdt = !knowsKeptChains() || (mdt_ != 0 && parts_.mdts.levelOfMdt0() == 0);
-  for (const auto& [mdt, other] : others_) {
+  round.lacksMdt = !knowsChains() || (mdt_ != 0 && parts_.mdts.levelOfMdt0() == 0);
+  for (const auto& [mdt, known] : parts_.mdts.others()) {
+    const Other& other = others_[mdt];
     round.lacksMdt |= other.round != roundsBegun_;
     if (other.round != roundsBegun_) continue;
     add(mdt, other.shares.shares);

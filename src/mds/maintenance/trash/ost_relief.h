@@ -94,9 +94,10 @@ class OstRelief {
   void answer(const Round& round);
 
   bool canDestroyOn(uint32_t chain) const;
-  bool knowsKeptChains() const;
+  bool knowsChains() const;
   void addPurgeableChains(OstPurge& purge) const;
   std::vector<TrashShare> ownShares(const Osts& osts) const;
+  std::vector<TrashShare> sharesAndLeftovers(const Osts& osts) const;
   bool isOverdue(const Round& round, uint32_t ost);
 
   PolicyParts parts_;

@@ -32,12 +32,21 @@ kj::Promise<bool> measureOneOst(OstTable& table, kj::Timer& timer, uint32_t ost)
 
 }  // namespace
 
-std::vector<uint32_t> allMembersOf(const OstTable& table, uint32_t chain) {
+std::vector<uint32_t> holdingMembersOf(const OstTable& table, uint32_t chain) {
   if (!isReplicated({chain})) return {chain};
   std::vector<uint32_t> members;
   if (const ChainRow* row = table.chain({chain}))
-    for (const ChainMember& member : row->members) members.push_back(member.ost);
+    for (const ChainMember& member : row->members)
+      if (member.getsChanges() || !member.isNew) members.push_back(member.ost);
   return members;
+}
+
+std::set<uint32_t> findOutdatedOsts(const OstTable& table) {
+  std::set<uint32_t> osts;
+  for (const ChainRow& row : table.map().chains)
+    for (const ChainMember& member : row.members)
+      if (!member.serves() && !member.isNew) osts.insert(member.ost);
+  return osts;
 }
 
 std::vector<uint32_t> writtenMembersOf(const OstTable& table, uint32_t chain) {

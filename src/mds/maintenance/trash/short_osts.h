@@ -14,9 +14,10 @@
 
 namespace trainfs::mds {
 
-// The OSTs that have the chain's objects or will get them, also those that are down. None if the
-// chain is unknown.
-std::vector<uint32_t> allMembersOf(const OstTable& table, uint32_t chain);
+// The OSTs that have the chain's objects or are getting them, also those that are down.
+std::vector<uint32_t> holdingMembersOf(const OstTable& table, uint32_t chain);
+// The OSTs that have missed changes of a chain, and so may have objects that their resync removes.
+std::set<uint32_t> findOutdatedOsts(const OstTable& table);
 // The OSTs that are up and get the chain's writes.
 std::vector<uint32_t> writtenMembersOf(const OstTable& table, uint32_t chain);
 // Of these, the one that is closest to refusing a write.
