@@ -73,7 +73,8 @@ void ScrubPass::scrubObject(const ObjectId& object, bool hasRecord) {
   }
   if (nextBlock == ScrubRecord::kObjectDone) return;
   Finding finding = verifyData(object, nextBlock);
-  if (finding == Finding::kFine || finding == Finding::kRepaired)
+  // Clients still read the other blocks of a corrupt fragment, and a table may contradict them.
+  if (finding != Finding::kAbsent && (finding != Finding::kCorrupt || fragmentOf(object)))
     finding = std::max(finding, compareCopies(object));
   count(object, finding);
   nextBlock = ScrubRecord::kObjectDone;

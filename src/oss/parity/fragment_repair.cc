@@ -155,7 +155,17 @@ Task<Result<bool>> FragmentRepair::compare() {
   if (!usable) co_return usable;
   if (!*usable) co_return co_await replace();
   if (!sources_.isConfirmed() && sources_.isBeingEncoded()) co_return Errno(EINPROGRESS);
-  if (!sources_.isConfirmed()) co_return Errno(sources_.awaitsMember() ? EAGAIN : EIO);
+  if (sources_.isConfirmed()) co_return co_await compareBlocks();
+  // Clients read a data fragment without the others, and a remaining table may contradict it.
+  if (isData()) {
+    // A failure of this step must not hide that the object is lost.
+    (void)co_await compareBlocks();
+    if (auto status = mayContinue(); !status) co_return status.error();
+  }
+  co_return Errno(sources_.awaitsMember() ? EAGAIN : EIO);
+}
+
+Task<Result<bool>> FragmentRepair::compareBlocks() {
   for (uint64_t first = 0; first < sources_.shape().blocks(); first += kSegmentBlocks) {
     if (auto status = mayContinue(); !status) co_return status.error();
     co_await loadTable(first);

@@ -68,6 +68,7 @@ class FragmentRepair {
   Task<bool> hasSpace(uint64_t inFlightBytes);
 
   // -- fragment_repair.cc: single blocks --
+  Task<Result<bool>> compareBlocks();
   Task<Result<BlockMask>> corruptBlocks(uint64_t first, BlockRange range);
   Task<Result<std::vector<uint64_t>>> differingBlocks();
   Task<Status> addWrongParity(std::vector<uint64_t>& blocks);

@@ -88,7 +88,10 @@ Task<Status> FragmentSources::find(bool withOwn, uint64_t fileBytes) {
     if (!shape_ && own && silent_ == 0) {
       all.push_back({.holder = {.fragment = epoch_.fragment}, .shape = *own});
       chooseShape(all);
-      if (!isConfirmed_) shape_.reset();
+      const bool hasTable = std::ranges::any_of(all, [&](const Witness& witness) {
+        return witness.holder.fragment >= code_.data && witness.shape == *own;
+      });
+      if (!isConfirmed_ && !(epoch_.fragment < code_.data && hasTable)) shape_.reset();
     }
   }
   if (!shape_) {

@@ -27,7 +27,8 @@ class FragmentSources {
   // fragment counts, or that of a member with the same one.
   // ENOENT: too few fragments exist. EAGAIN: silent members may have enough.
   Task<Status> findForRepair() { return find(/*withOwn=*/true, 0); }
-  // This member is no source, but the length of its file can be one of the K. 0: it has none.
+  // This member is no source, but the length of its file can be one of the K. 0: it has none. The
+  // length of a data fragment also counts if a parity fragment agrees, whose table can confirm it.
   Task<Status> findForRebuild(uint64_t fileBytes) { return find(/*withOwn=*/false, fileBytes); }
   const FragmentShape& shape() const { return *shape_; }
   bool isConfirmed() const { return isConfirmed_; }  // by K fragments

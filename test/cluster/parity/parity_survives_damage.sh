@@ -65,6 +65,16 @@ expect 1 check_reads errors rows
 refused 1 rows scrub
 await_degraded
 for number in 1 2 3; do cmp "$(fragment_file rows $number)" "$(saved rows $number)"; done
+
+echo "-- a scrub also compares a corrupt fragment with the others"
+files=() indexes=()
+for number in 1 2 3; do files+=("$(fragment_file rows $number)") indexes+=("$(holders rows $number)"); done
+log=$cluster/log/ost$(holders rows 0).log
+for index in "${indexes[@]}"; do minicluster stop "ost$index"; done
+rm "${files[@]}"
+bring_up "${indexes[@]}"
+refused 1 rows scrub
+grep -q 'scrub: too few good fragments' "$log" || fail "the scrub has not compared the corrupt fragment"
 inode=$(printf %016x "$(stat -c %i "$mnt/rows")")
 rm "$mnt/rows" "$WORK/saved/$inode"*
 await_saved_fragments

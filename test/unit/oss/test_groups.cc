@@ -199,6 +199,32 @@ TEST_CASE("a fragment that has lost its seal is one of the last K", "[oss][parit
   }
 }
 
+TEST_CASE("a table confirms an unsealed data fragment among too few", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  for (const uint32_t i : {1, 2, 4}) f.destroy(i);
+  const bool wasBeingRepaired = GENERATE(false, true);
+  if (wasBeingRepaired)
+    f.changeMarks(0, GroupFixture::id(0), {Mark::kOpen, Mark::kOwed}, {Mark::kSealed});
+  else
+    f.loseSeal(0, /*isOpenAgain=*/false);
+  REQUIRE_FALSE(f.readsRight(0, 0));
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
+  CHECK(f.compare(0).errnoOrZero() == EIO);
+}
+
+TEST_CASE("two fragments without a seal can be among the last K", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  for (const uint32_t i : {2, 4}) f.destroy(i);
+  for (const uint32_t i : {0, 1}) f.loseSeal(i, /*isOpenAgain=*/false);
+  for (const uint32_t i : {0, 1, 2, 4}) {
+    CHECK(f.repair(i).ok());
+    CHECK(f.readsRight(i, i));
+  }
+}
+
 TEST_CASE("members that have lost their marks do not prove an object gone", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();
@@ -249,6 +275,31 @@ TEST_CASE("a block that contradicts the table fails until it is decoded", "[oss]
   f.setState({1, 2}, MemberState::kServing);
   CHECK(f.repair(0).ok());
   CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("a block that contradicts the table fails among too few fragments", "[oss][parity]") {
+  GroupFixture f;
+  const ObjectId fragment = GroupFixture::id(0);
+  Groups& groups = f.nodes[0]->groups;
+  REQUIRE(f.write(0, Bytes(kBlockBytes, std::byte{1})) == 0);
+  f.sealAll();
+  const bool areDown = GENERATE(false, true);
+  if (areDown)
+    f.setState({2, 3, 4}, MemberState::kOffline);
+  else
+    for (const uint32_t i : {2, 3, 4}) f.destroy(i);
+  const Bytes before = f.fileOf(0);
+  for (const uint32_t i : {0, 1, 5}) CHECK(f.compare(i).errnoOrZero() == (areDown ? EAGAIN : EIO));
+  const auto readBlock = [&](uint64_t block) {
+    Bytes room(kBlockBytes);
+    const auto slice = f.wait(groups.read(kTestGroup, fragment, {block * kBlockBytes, kBlockBytes},
+                                          room, ObjectStore::Reading::kVerified));
+    return slice.errnoOrZero();
+  };
+  CHECK(readBlock(0) == EIO);
+  CHECK(readBlock(1) == 0);
+  CHECK(std::ranges::equal(f.fileOf(0), before));
+  for (const uint32_t i : {1, 5}) CHECK(f.readsRight(i, i));
 }
 
 TEST_CASE("a corrupt record costs no block of its fragment", "[oss][parity]") {

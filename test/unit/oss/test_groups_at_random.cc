@@ -1,6 +1,7 @@
 // Random damage to the files and indexes of a parity group, while members are down, repair, and
 // are replaced by mistake. TRAINFS_SCHEDULES sets the number of groups.
 #include <algorithm>
+#include <array>
 #include <catch2/catch_test_macros.hpp>
 #include <cerrno>
 #include <cstdint>
@@ -27,15 +28,17 @@ class GroupSchedule {
   // Returns whether the object is whole again.
   bool runRound() {
     std::set<uint32_t> damaged;
+    faults_ = {};
     for (uint64_t faults = random_.between(1, 5); faults > 0; --faults) {
       const uint32_t i = anyFragment();
       damaged.insert(i);
+      faults_.at(i).isWitness = false;
       damage(i);
       if (f_.holder(i).store.hasFile(GroupFixture::id(i))) f_.makeOld(i);  // rot sets no mtime
     }
     if (random_.chance(40)) replaceByMistake(anyFragment());
-    for (uint64_t down = random_.between(0, 3); down > 0; --down)
-      f_.setState({note("down", anyFragment())}, MemberState::kOffline);
+    for (uint64_t down = random_.between(0, 3); down > 0; --down) takeDown(anyFragment());
+    if (hasUndetectableDamage()) return false;
     for (uint64_t steps = random_.between(0, 6); steps > 0; --steps) scrub(anyFragment());
     f_.setState({0, 1, 2, 3, 4, 5}, MemberState::kServing);
 
@@ -52,6 +55,23 @@ class GroupSchedule {
   }
 
  private:
+  struct Faults {
+    bool isWitness = true;  // undamaged, on its old OST, and up
+    bool hasZeroedBlock = false, hasLostChecksums = false;
+    bool hasFalseHole() const { return hasZeroedBlock && hasLostChecksums; }
+  };
+
+  // A zeroed block whose checksum is lost too looks like a hole to its own member. Only a table and
+  // another data fragment together outvote it.
+  bool hasUndetectableDamage() const {
+    const auto data = std::span(faults_).first(kGroupCode.data);
+    const auto parity = std::span(faults_).subspan(kGroupCode.data);
+    return std::ranges::any_of(data, &Faults::hasFalseHole) &&
+           (std::ranges::count_if(faults_, &Faults::hasFalseHole) > 1 ||
+            std::ranges::none_of(data, &Faults::isWitness) ||
+            std::ranges::none_of(parity, &Faults::isWitness));
+  }
+
   uint32_t anyFragment() { return random_.between(0, kFragments - 1); }
   uint32_t note(const std::string& step, uint32_t i) {
     steps_ += step + " " + std::to_string(i) + "; ";
@@ -68,6 +88,7 @@ class GroupSchedule {
       case 1:
         return f_.corrupt(note("flip block " + std::to_string(block) + " of", i), block);
       case 2:
+        faults_.at(i).hasZeroedBlock = true;
         return zero(note("zero block " + std::to_string(block) + " of", i), block);
       case 3:
         return std::filesystem::resize_file(f_.pathOf(note("shorten", i)), block * kBlockBytes);
@@ -75,6 +96,7 @@ class GroupSchedule {
         return f_.destroy(note("destroy", i));
       case 5:
         if (!f_.holder(i).store.hasRecord(GroupFixture::id(i))) return;
+        faults_.at(i).hasLostChecksums = true;
         return f_.loseChecksums(note("lose the checksums of", i));
       case 6:
         return f_.corruptRecord(note("corrupt the record of", i));
@@ -91,9 +113,18 @@ class GroupSchedule {
     REQUIRE(file.seekp(static_cast<std::streamoff>(block * kBlockBytes)) << zeros);
   }
 
+  void takeDown(uint32_t i) {
+    faults_.at(i).isWitness = false;
+    f_.setState({note("down", i)}, MemberState::kOffline);
+  }
+
   // The OST is found again when its successor has rebuilt what it can.
   void replaceByMistake(uint32_t i) {
     const uint32_t old = f_.row.members[note("replace", i)].ost;
+    // The new member may still have this fragment from an earlier round.
+    if (formerFaults_.at(i).hasFalseHole()) faults_.at(i) = formerFaults_.at(i);
+    faults_.at(i).isWitness = false;
+    formerFaults_.at(i) = faults_.at(i);
     f_.row.former.clear();
     f_.row.members[i] = {.ost = spare_,
                          .state = MemberState::kSyncing,
@@ -155,6 +186,8 @@ class GroupSchedule {
   test::Random random_;
   GroupFixture f_;
   uint32_t spare_ = kSpareOst;
+  std::array<Faults, kFragments> faults_;        // of this round
+  std::array<Faults, kFragments> formerFaults_;  // of the copies that replaced members have kept
   std::string steps_;
 };
 
