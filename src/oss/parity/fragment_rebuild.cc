@@ -193,6 +193,20 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
   co_return Done{};
 }
 
+// The blocks of an earlier file's table that match checksums from before any loss of the record.
+Task<Result<BlockMask>> FragmentRepair::provenTableBlocks(const ChecksumTable& table,
+                                                          BlockRange blocks) {
+  const uint64_t count = blocks.end - blocks.first;
+  auto kept = co_await keptBlocks(table, blocks.first, (1U << count) - 1);
+  if (!kept || *kept == 0) co_return kept;
+  const Unproven unproven = co_await member_.store.unproven(fragment_);
+  for (uint64_t i = 0; i < count; ++i)
+    if (unproven.isPartial || unproven.blocks.overlaps({blocks.first + i, blocks.first + i + 1}))
+      *kept &= ~(1U << i);
+  co_return kept;
+}
+
+// `table` may rest on one witness, so a proven block stays. The scrubber decides between the two.
 Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
   const auto words = table.words();
   const uint64_t first = sources_.shape().tableOffset(table.blocks().first) / kBlockBytes;
@@ -203,7 +217,10 @@ Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
     const auto found = co_await member_.store.confirmedChecksums(fragment_, blocks);
     own = found && !found->empty() ? *found : std::vector<uint64_t>(own.size(), kUnknownChecksum);
   }
+  const auto proven = co_await provenTableBlocks(table, blocks);
+  if (!proven) co_return proven.error();
   for (size_t i = 0; i < own.size(); ++i) {
+    if (hasBlock(*proven, i)) continue;
     auto part = words.subspan(i * kSegmentBlocks);
     part = part.first(std::min<size_t>(part.size(), kSegmentBlocks));
     const bool hasGaps = std::ranges::count(part, kUnknownChecksum) > 0;

@@ -335,6 +335,35 @@ TEST_CASE("a rebuild keeps the bytes that no table can confirm", "[oss][parity]"
   CHECK(f.readsRight(0, 0));
 }
 
+TEST_CASE("a rebuild replaces a table only if its own checksum is no proof", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  f.corrupt(4, 16);  // the table
+  f.corruptRecord(4);
+  SECTION("the wrong table has got a new checksum") {
+    f.loseSeal(5, /*isOpenAgain=*/false);
+    f.loseChecksums(3);  // so the data fragments cannot replace it
+    (void)f.repair(4);
+    REQUIRE_FALSE(f.hasRightFile(4));
+    (void)f.repair(5);
+    REQUIRE(f.hasRightFile(5));
+  }
+  SECTION("a first rebuild of the wrong table is interrupted") {
+    f.destroy(0);
+    f.loseSeal(4, /*isOpenAgain=*/false);
+    REQUIRE(f.wait(f.holder(4).store.dropRecord(GroupFixture::id(4))).ok());
+    REQUIRE(f.wait(f.holder(4).store.sync(GroupFixture::id(4))).ok());
+    f.restart(4);
+    CHECK(f.repair(4).ok());
+    REQUIRE(f.hasRightFile(4));
+  }
+  for (const uint32_t i : {3, 4, 0}) {
+    CHECK(f.repair(i).ok());
+    CHECK(f.compare(i).ok());
+  }
+  for (uint32_t i = 0; i < kSpareOst; ++i) CHECK(f.readsRight(i, i));
+}
+
 TEST_CASE("a fragment without a seal and without any table keeps its bytes", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();

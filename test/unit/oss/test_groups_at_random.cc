@@ -57,17 +57,18 @@ class GroupSchedule {
  private:
   struct Faults {
     bool isWitness = true;  // undamaged, on its old OST, and up
-    bool hasZeroedBlock = false, hasLostChecksums = false;
+    bool hasZeroedBlock = false, hasLostChecksums = false, isShort = false;
     bool hasFalseHole() const { return hasZeroedBlock && hasLostChecksums; }
   };
 
   // A zeroed block whose checksum is lost too looks like a hole to its own member. Only a table and
-  // another data fragment together outvote it.
+  // another data fragment together outvote it, and only in a file of the right length.
   bool hasUndetectableDamage() const {
     const auto data = std::span(faults_).first(kGroupCode.data);
     const auto parity = std::span(faults_).subspan(kGroupCode.data);
-    return std::ranges::any_of(data, &Faults::hasFalseHole) &&
-           (std::ranges::count_if(faults_, &Faults::hasFalseHole) > 1 ||
+    const auto wrong = std::ranges::find_if(data, &Faults::hasFalseHole);
+    return wrong != data.end() &&
+           (wrong->isShort || std::ranges::count_if(faults_, &Faults::hasFalseHole) > 1 ||
             std::ranges::none_of(data, &Faults::isWitness) ||
             std::ranges::none_of(parity, &Faults::isWitness));
   }
@@ -91,6 +92,7 @@ class GroupSchedule {
         faults_.at(i).hasZeroedBlock = true;
         return zero(note("zero block " + std::to_string(block) + " of", i), block);
       case 3:
+        faults_.at(i).isShort = true;
         return std::filesystem::resize_file(f_.pathOf(note("shorten", i)), block * kBlockBytes);
       case 4:
         return f_.destroy(note("destroy", i));
