@@ -165,13 +165,21 @@ Task<Result<bool>> FragmentRepair::compare() {
   co_return Errno(sources_.awaitsMember() ? EAGAIN : EIO);
 }
 
+// A rebuild keeps the parity that it cannot decode, also after the loss of its checksums. Those
+// blocks are unproven until a comparison with all other fragments has covered them.
 Task<Result<bool>> FragmentRepair::compareBlocks() {
+  Unproven unproven;
+  if (!isData()) unproven = co_await member_.store.unproven(fragment_);
+  bool provesAll = !unproven.blocks.empty() && !unproven.isPartial && sources_.includesAll();
   for (uint64_t first = 0; first < sources_.shape().blocks(); first += kSegmentBlocks) {
     if (auto status = mayContinue(); !status) co_return status.error();
     co_await loadTable(first);
     auto blocks = co_await differingBlocks();
     if (!blocks) co_return blocks.error();
-    if (auto status = co_await addWrongParity(*blocks); !status) co_return status.error();
+    const auto isDecoded = co_await addWrongParity(unproven.blocks, *blocks);
+    if (!isDecoded) co_return isDecoded.error();
+    provesAll =
+        provesAll && *isDecoded && std::ranges::count(table_->words(), kUnknownChecksum) == 0;
     if (!blocks->empty()) ++member_.board.statistics.mismatches;
     std::map<uint64_t, BlockMask> windows;
     for (const uint64_t block : *blocks)
@@ -182,6 +190,10 @@ Task<Result<bool>> FragmentRepair::compareBlocks() {
       if (!status) co_return status.error();
     }
     co_await sources_.pace();
+  }
+  if (provesAll && outcome().ok() && !sources_.awaitsMember()) {
+    const Status proven = co_await member_.store.setProven(fragment_);
+    if (!proven) co_return localFailure(proven.error());
   }
   co_return co_await conclude(/*hasCheckedAll=*/false);
 }
@@ -231,10 +243,12 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::differingBlocks() {
 }
 
 // Computing parity again reads K times as much. So it does that for the suspect blocks and one
-// random block of the segment, and for the others only if one of those is wrong.
-Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
+// random block of the segment, and for the others only if one of those is wrong. Returns whether it
+// could decode each of them.
+Task<Result<bool>> FragmentRepair::addWrongParity(const BlockSet& unproven,
+                                                  std::vector<uint64_t>& blocks) {
   // During a member move, recover() may return the other member's block unchecked.
-  if (isData() || epoch_.row.members.size() != membersOf(group_)) co_return Done{};
+  if (isData() || epoch_.row.members.size() != membersOf(group_)) co_return false;
   const BlockRange segment = table_->blocks();
   const auto own = co_await member_.store.contentChecksums(fragment_, segment);
   if (!own || own->empty()) co_return Errno(EAGAIN);
@@ -243,7 +257,8 @@ Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
     if ((*own)[block - segment.first] != kNoDataChecksum || !table_->isHole(epoch_.fragment, block))
       candidates.push_back(block);
   const auto others = std::partition(candidates.begin(), candidates.end(), [&](uint64_t block) {
-    return table_->contradicts(epoch_.fragment, block, (*own)[block - segment.first]);
+    return unproven.overlaps({block, block + 1}) ||
+           table_->contradicts(epoch_.fragment, block, (*own)[block - segment.first]);
   });
   size_t checked = others - candidates.begin();
   if (const size_t left = candidates.size() - checked; left > 0) {
@@ -251,18 +266,20 @@ Task<Status> FragmentRepair::addWrongParity(std::vector<uint64_t>& blocks) {
     ++checked;
   }
   std::vector<std::byte> decoded(kBlockBytes);
+  bool isDecoded = true;
   for (size_t i = 0; i < checked; ++i) {
     const uint64_t block = candidates[i];
-    if (auto status = mayContinue(); !status) co_return status;
+    if (auto status = mayContinue(); !status) co_return status.error();
     const BlockMask got =
         co_await sources_.recover(*table_, block, 1, decoded, /*withFormer=*/false);
     co_await sources_.pace();
+    isDecoded = isDecoded && got != 0;
     if (got == 0 || parity::contentChecksum(decoded.data()) == (*own)[block - segment.first])
       continue;
     blocks.push_back(block);
     checked = candidates.size();
   }
-  co_return Done{};
+  co_return isDecoded;
 }
 
 Task<> FragmentRepair::loadTable(uint64_t block) {

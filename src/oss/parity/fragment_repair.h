@@ -72,7 +72,7 @@ class FragmentRepair {
   Task<Result<bool>> compareBlocks();
   Task<Result<BlockMask>> corruptBlocks(uint64_t first, BlockRange range);
   Task<Result<std::vector<uint64_t>>> differingBlocks();
-  Task<Status> addWrongParity(std::vector<uint64_t>& blocks);
+  Task<Result<bool>> addWrongParity(const BlockSet& unproven, std::vector<uint64_t>& blocks);
   Task<> loadTable(uint64_t block);
   Task<Status> repairWindow(uint64_t first, BlockMask wanted);
   Task<Status> repairUnits(uint64_t first, BlockMask wanted);

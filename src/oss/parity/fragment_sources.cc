@@ -56,6 +56,12 @@ bool FragmentSources::includesOwn() const {
   return std::ranges::any_of(holders_, [this](const Holder& holder) { return isOwn(holder); });
 }
 
+bool FragmentSources::includesAll() const {
+  uint32_t fragments = 0;
+  for (const Holder& holder : holders_) fragments |= 1U << holder.fragment;
+  return std::cmp_equal(std::popcount(fragments), code_.fragments());
+}
+
 Task<Status> FragmentSources::find(bool withOwn, uint64_t fileBytes) {
   shape_.reset();
   holders_.clear();

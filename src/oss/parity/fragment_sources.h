@@ -34,6 +34,7 @@ class FragmentSources {
   bool isConfirmed() const { return isConfirmed_; }  // by K fragments
   bool isBeingEncoded() const { return isBeingEncoded_; }
   bool includesOwn() const;
+  bool includesAll() const;  // K+M fragments have the shape
   // Some complete member has not answered, so what is missing may not be lost.
   bool awaitsMember() const { return silent_ != 0; }
 

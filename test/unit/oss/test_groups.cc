@@ -418,6 +418,30 @@ TEST_CASE("a scrub repairs wrong parity that matches its own checksums", "[oss][
   CHECK(f.readsRight(4, 4));
 }
 
+TEST_CASE("a scrub checks all parity that a rebuild has kept unchecked", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  const ObjectId fragment = GroupFixture::id(4);
+  const auto isProven = [&] { return f.wait(f.holder(4).store.unproven(fragment)).blocks.empty(); };
+  f.corrupt(4, GENERATE(0, 2, 5, 7));
+  f.corruptRecord(4);
+  for (const uint32_t i : {3, 5}) f.loseSeal(i, /*isOpenAgain=*/false);
+  REQUIRE(f.repair(4).errnoOrZero() == EIO);
+  for (const uint32_t i : {5, 3, 4}) (void)f.repair(i);
+  REQUIRE(f.readsRight(3, 3));
+  REQUIRE_FALSE(f.hasRightFile(4));
+  f.setState({5}, MemberState::kOffline);
+  CHECK(f.compare(4).ok());
+  CHECK(f.readsRight(4, 4));
+  CHECK_FALSE(isProven());  // without the other table
+  f.setState({5}, MemberState::kServing);
+  CHECK(f.repair(5).ok());
+  CHECK(f.compare(4).ok());
+  f.restart(4);
+  CHECK(isProven());
+  CHECK(f.readsRight(4, 4));
+}
+
 TEST_CASE("a row beyond repair does not end the scrub of parity", "[oss][parity]") {
   GroupFixture f;
   REQUIRE(f.write(4, Bytes(2 * kBlockBytes)) == 0);
