@@ -212,7 +212,7 @@ Task<ChecksumTable> FragmentSources::table(BlockRange segment) {
   co_return co_await tableOf(all, segment);
 }
 
-// Holes are skipped on the word of this table, so it does not rest on a single witness.
+// Holes are skipped on the word of this table, so it uses every witness that is left.
 Task<ChecksumTable> FragmentSources::tableOf(const Holders& all, BlockRange segment) {
   Holders holders = all;
   std::erase_if(holders, [this](const Holder& holder) { return holder.fragment < code_.data; });
