@@ -21,9 +21,10 @@ workload coherence "$a" "$b" "$(by_form 2 20)"
 workload crosswise "$a" "$b" "$(by_form 5 200)"
 
 seeded
-workload bursts "$a" "$b" "$(by_form 2 60)" "$seed" &
+crashes=$(by_form 0 20)
+workload bursts "$a" "$b" "$(by_form 2 60)" "$seed" "$crashes" &
 bursts=$!
-for _ in $(seq "$(by_form 0 20)"); do
+for _ in $(seq "$crashes"); do
   sleep "1.$((RANDOM % 10))"
   if ((RANDOM % 2)); then server=mds0; else server=mdt1; fi
   minicluster kill $server

@@ -178,11 +178,13 @@ def random_step(chance, directory, model):
             assert file.read() == model.pop(name), path
 
 
-def bursts(a, b, seconds, seed):
+def bursts(a, b, seconds, seed, crashes=0):
     """Long runs of random operations on one mount, each followed by a look from the other.
 
     Tests that alternate between the mounts at every step hardly ever get a hold.
+    A crash of the MDS can lose the release of a written file. The MDS then advances that file's ctime.
     """
+    crashes = int(crashes)
     chance = random.Random(seed)
     models = {f"burst{number}": {} for number in range(16)}
     for name in models:
@@ -195,7 +197,11 @@ def bursts(a, b, seconds, seed):
             random_step(chance, here, model)
         seen = {file: status(here / file) for file in [".", *model]}
         for file in chance.sample(list(seen), len(seen)):
-            assert status(there / file) == seen[file], (there / file, status(there / file), seen[file])
+            found = status(there / file)
+            if crashes and file != "." and found[:-1] == seen[file][:-1] and found[-1] > seen[file][-1]:
+                crashes -= 1
+                seen[file] = status(here / file)
+            assert found == seen[file], (there / file, found, seen[file])
         assert {file.name: file.read_bytes() for file in there.iterdir()} == model, there
 
 
