@@ -22,7 +22,7 @@ while [ -e "/proc/$(cat pid)" ]; do sleep 0.1; done
 """
 
 
-class RunnerTest(unittest.TestCase):
+class SmallRepository(unittest.TestCase):
     def setUp(self):
         self.notes = Path(self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("WORK"))))
         self.root = self.notes / "checkout"
@@ -105,6 +105,8 @@ class RunnerTest(unittest.TestCase):
         self.wait_until(process, lambda: len(self.call("--full --resume --list").split()) <= 2)
         return process, int((self.notes / "waits").read_text())
 
+
+class RunnerTest(SmallRepository):
     def test_a_result_has_its_commit_seed_and_the_cpu_time_of_daemons(self):
         self.write("test/cluster/a.sh", DAEMON)
         commit = self.commit("two")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from . import RunnerError
 from .mounts import Mounts
-from .records import Records, Run
+from .records import Records, Run, directory
 
 THIS_MODULE = "tools/dev/runner/checkouts.py"
 
@@ -39,26 +39,54 @@ def describe(root: Path) -> str:
 
 
 def run_to_resume(root: Path, records: Records, mode: str, name: str) -> tuple[str, Run | None]:
-    """Returns a commit and its latest run. Without a name, that is an unfinished latest run, or else HEAD."""
+    """Returns a commit and its latest run. Without a name, that is an unfinished latest run, or else HEAD.
+
+    TRAINFS_SEED chooses among several runs of the commit.
+    """
     runs = records.resumable_runs(mode)
-    if not name and runs and records.missing(runs[0]) != []:
-        return runs[0].commit, runs[0]
-    commit = resolve(root, name or "HEAD")
+    is_unfinished = not name and runs and records.missing(runs[0]) != []
+    commit = runs[0].commit if is_unfinished else resolve(root, name or "HEAD")
     if not commit:
         raise RunnerError(f"--resume: git finds no commit '{name or 'HEAD'}' in {root}")
-    return commit, next((run for run in runs if run.commit == commit), None)
+    runs = [run for run in runs if run.commit == commit]
+    seed = os.environ.get("TRAINFS_SEED")
+    run = next((run for run in runs if not seed or run.seed == seed), None)
+    if runs and not run:
+        raise RunnerError(f"the run of {commit[:12]} has the seed {runs[0].seed}, not {seed}; unset TRAINFS_SEED")
+    return commit, run
+
+
+def can_run(root: Path, commit: str) -> bool:
+    return git(root, "cat-file", "-e", f"{commit}:{THIS_MODULE}") is not None
 
 
 def check_can_run(root: Path, commit: str) -> None:
-    if git(root, "cat-file", "-e", f"{commit}:{THIS_MODULE}") is None:
+    if not can_run(root, commit):
         raise RunnerError(f"the tools/test of commit {commit[:12]} cannot resume a run; name a later commit")
 
 
+def path_of(commit: str) -> Path:
+    return directory() / "checkouts" / commit[:12]
+
+
 @contextlib.contextmanager
-def own_checkout(root: Path, commit: str, place: Path) -> Iterator[tuple[Path, int]]:
+def reserved(commit: str) -> Iterator[bool]:
+    """Yields whether no run of the commit is in progress. If so, none can start within the context."""
+    checkout = path_of(commit)
+    with contextlib.ExitStack() as stack:
+        try:
+            checkout.parent.mkdir(exist_ok=True)
+            lock = stack.enter_context(_locked(checkout))
+        except OSError as error:
+            raise RunnerError(f"cannot lock {checkout}: {error.strerror}; run as root") from error
+        yield lock is not None
+
+
+@contextlib.contextmanager
+def own_checkout(root: Path, commit: str) -> Iterator[tuple[Path, int]]:
     """Yields the checkout, and the descriptor of its lock. Removes those of other commits that no run uses."""
-    place.mkdir(exist_ok=True)
-    checkout = place / commit[:12]
+    checkout = path_of(commit)
+    checkout.parent.mkdir(exist_ok=True)
     with _locked(checkout) as lock:
         if lock is None:
             raise RunnerError(f"another tools/test is running commit {commit[:12]}; wait for it, or stop it")

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 import quickstart_estimate
 from lint.tree import LintError, changed_files
 
-from . import ROOT, RunnerError, checkouts, records
+from . import ROOT, RunnerError, checkouts, exchange, records
 from .builds import Build
 from .changes import select_for_changes
 from .execution import Execution
@@ -63,6 +63,12 @@ def main() -> int:
         if options.lists:
             sys.stdout.writelines(f"{line}\n" for line in _listing(options))
             return 0
+        if options.export_file:
+            print(exchange.export_run(ROOT, options.mode, options.resume or "", options.export_file))
+            return 0
+        if options.import_file:
+            print(exchange.import_run(ROOT, options.import_file))
+            return 0
         if os.geteuid() != 0:
             raise RunnerError("must run as root, because the tests mount file systems")
         with contextlib.closing(Records(records.directory())) as stored:
@@ -98,12 +104,9 @@ def _move_to_own_checkout(options: Options, stored: Records) -> None:
         commit, run = checkouts.describe(ROOT), None
     if options.resume is not None and (checkouts.describe(ROOT) != commit):
         print(f"This run tests commit {commit[:12]}, not the present state of {ROOT}.")
-    seed = os.environ.get("TRAINFS_SEED")
-    if run and seed and seed != run.seed:
-        raise RunnerError(f"the run of {commit[:12]} has the seed {run.seed}, not {seed}; unset TRAINFS_SEED")
     if not run:
         checkouts.check_can_run(ROOT, commit)
-    with checkouts.own_checkout(ROOT, commit, stored.file.parent / "checkouts") as (checkout, lock):
+    with checkouts.own_checkout(ROOT, commit) as (checkout, lock):
         run = run or stored.begin(commit, _seed(options), options.mode, resumable=True)
         stored.close()
         os.set_inheritable(lock, True)

@@ -14,7 +14,7 @@ Which tests:
                      and more. This takes many hours, so combine it with --only
   --resume [COMMIT]  with --full or --long: run the tests that the last run of COMMIT lacks, with its seed, and report
                      all its results. Without such a run, start one. The default is the last run if that is unfinished,
-                     and otherwise HEAD. --only limits what runs now
+                     and otherwise HEAD. --only limits what runs now. TRAINFS_SEED chooses an earlier run of COMMIT
   --changed          the tests that test/selection.toml names for the files that differ from the upstream branch,
                      or from HEAD if there is none
   --since COMMIT     the same for the files that differ from COMMIT
@@ -33,6 +33,10 @@ How:
   --jobs N           how many unit tests and scripts run at once (default: 4; 2 with --full)
   --list             print the names of the selected tests and run nothing; with --resume, of all that the run lacks
   --times            print the selected tests with the wall and CPU seconds that each has taken on this machine
+  --export FILE      with --resume: write the record of that run to a text file and run nothing. The run may be in
+                     progress. The file has no test output and no paths of this machine
+  --import FILE      with --full or --long: merge such a file into the stored results and run nothing. --resume COMMIT
+                     then runs what is missing. A failure is never replaced, and a skip replaces nothing
 
 lint is tools/lint. unit/ are the tests of the meson suite `unit`, mostly Catch2 programs. fuzz/ are libFuzzer programs.
 cluster/ are the scripts below test/cluster, with real daemons and mounts. clients/ are the scripts in test/clients,
@@ -51,6 +55,7 @@ CONTRIBUTING.md explains how to add a test.
 import argparse
 import dataclasses
 from collections.abc import Sequence
+from pathlib import Path
 
 from .builds import QUICK_BUILD
 from .selection import PLAIN_BUILD, Request, Scope
@@ -64,6 +69,8 @@ QUICK_TIME_FACTOR = 3
 CHANGING_THE_TESTS = ("-o", "--kernel", "--no-sanitizers", "--fuzz-seconds", "--quick")
 CONFLICTS = {
     "--resume": (*CHANGING_THE_TESTS, "--times"),
+    "--export": ("--import", "--list", "--only"),
+    "--import": (*CHANGING_THE_TESTS, "--resume", "--list", "--times", "--only"),
     "--quick": ("--long",),
     "--changed": ("--full", "--long", "--short", "--rest", "--only", "--kernel", "-o", "--fuzz-seconds"),
     "--rest": ("--full", "--long", "--short"),
@@ -88,6 +95,8 @@ class Options:
     jobs: int
     lists: bool
     lists_times: bool
+    export_file: Path | None
+    import_file: Path | None
 
     @property
     def plain_build(self) -> str:
@@ -120,7 +129,7 @@ def parse(words: Sequence[str]) -> Options:
     flags = ("--rest", "--short", "--full", "--long", "--changed", "--no-sanitizers", "--quick", "--list", "--times")
     for name in flags:
         parser.add_argument(name, action="store_true", help=argparse.SUPPRESS)
-    for name in ("--only", "--since", "-o"):
+    for name in ("--only", "--since", "-o", "--export", "--import"):
         parser.add_argument(name, action=Once, default="", help=argparse.SUPPRESS)
     for name in ("--fuzz-seconds", "--timeout", "--jobs", "--run"):
         parser.add_argument(name, type=positive, help=argparse.SUPPRESS)
@@ -137,8 +146,10 @@ def parse(words: Sequence[str]) -> Options:
         for other in filter(has, others if has(option) else ()):
             parser.error(f"{'--since' if option == '--changed' and given.since else option} cannot go with {other}")
     full = given.full or given.long
-    if has("--resume") and not full:
-        parser.error("--resume needs --full or --long")
+    if has("--export") and not has("--resume"):
+        parser.error("--export needs --resume, as in: --full --resume COMMIT --export FILE")
+    for option in filter(has, () if full else ("--resume", "--import")):
+        parser.error(f"{option} needs --full or --long")
     return _options(given, full, is_standard=full and not any(map(has, CHANGING_THE_TESTS)))
 
 
@@ -175,4 +186,6 @@ def _options(given: argparse.Namespace, full: bool, is_standard: bool) -> Option
         jobs=given.jobs or (FULL_JOBS if full else SHORT_JOBS),
         lists=given.list or given.times,
         lists_times=given.times,
+        export_file=Path(given.export) if given.export else None,
+        import_file=Path(name) if (name := getattr(given, "import")) else None,
     )

@@ -21,6 +21,7 @@ DEFAULT_DIRECTORY = "/var/cache/trainfs-test"
 # A resumed run uses the runner of its own commit. So a change of the tables needs another file name.
 FILE_NAME = "results-1.sqlite"
 KEPT_SECONDS = 180 * 24 * 3600
+RENEWAL_SECONDS = 24 * 3600  # An import restarts the expiry of a run that is older than this.
 OUTPUT_CHARACTERS_MAX = 20000  # The end of the output of a failed test.
 TIMES_USED = 3  # The schedule uses the median of so many of the latest results.
 LOCK_SECONDS = 600
@@ -54,6 +55,30 @@ class Times:
     cpu_seconds: float
 
 
+@dataclasses.dataclass(frozen=True)
+class Entry:
+    form: str
+    result: Result
+
+
+@dataclasses.dataclass(frozen=True)
+class Record:
+    """A run with its results, independent of a database."""
+
+    commit: str
+    seed: str
+    mode: str
+    labels: list[str]  # Of all its tests.
+    entries: dict[str, Entry]  # By the labels of those that have a result.
+
+
+def _precedence(result: Result) -> int:
+    """A failure has the highest. Then come a pass, a partial pass and a skip."""
+    if result.failed:
+        return 3
+    return 0 if result.is_skipped else 1 if result.skips else 2
+
+
 class Records:
     def __init__(self, place: Path) -> None:
         self.file = place / FILE_NAME
@@ -78,14 +103,52 @@ class Records:
         return self.run(added.lastrowid)
 
     def set_tests(self, run: Run, tests: Iterable[Test]) -> None:
-        labels = json.dumps([test.label for test in tests])
-        self._database.execute("UPDATE runs SET tests = ? WHERE id = ?", [labels, run.number])
+        self._set_labels(run, [test.label for test in tests])
+
+    def _set_labels(self, run: Run, labels: list[str]) -> None:
+        self._database.execute("UPDATE runs SET tests = ? WHERE id = ?", [json.dumps(labels), run.number])
+
+    def _labels(self, run: Run) -> list[str] | None:
+        (labels,) = self._database.execute("SELECT tests FROM runs WHERE id = ?", [run.number]).fetchone()
+        return json.loads(labels) if labels else None
 
     def missing(self, run: Run) -> list[str] | None:
         """The labels of the tests without a result. Is None if the run has not yet selected its tests."""
-        (labels,) = self._database.execute("SELECT tests FROM runs WHERE id = ?", [run.number]).fetchone()
-        done = self.results(run)
-        return [label for label in json.loads(labels) if label not in done] if labels else None
+        labels, done = self._labels(run), self.results(run)
+        return None if labels is None else [label for label in labels if label not in done]
+
+    def record(self, run: Run) -> Record | None:
+        """Is None if the run has not yet selected its tests."""
+        with self._database:
+            self._database.execute("BEGIN")
+            labels, results = self._labels(run), self.results(run)
+            forms = dict(self._database.execute("SELECT test, form FROM results WHERE run = ?", [run.number]))
+        if labels is None:
+            return None
+        entries = {label: Entry(forms[label], results[label]) for label in labels if label in results}
+        return Record(run.commit, run.seed, run.mode, labels, entries)
+
+    def run_of(self, record: Record) -> Run | None:
+        """The newest run with that commit, seed and mode."""
+        runs = self.resumable_runs(record.mode)
+        return next((run for run in runs if (run.commit, run.seed) == (record.commit, record.seed)), None)
+
+    def merge(self, record: Record) -> tuple[Run, int]:
+        """Returns the run, and how many results it has taken from the record. This is one transaction."""
+        with self._database:
+            self._database.execute("BEGIN IMMEDIATE")
+            run = self.run_of(record) or self.begin(record.commit, record.seed, record.mode, resumable=True)
+            now = time.time()
+            self._database.execute(
+                "UPDATE runs SET started = ? WHERE id = ? AND started < ?", [now, run.number, now - RENEWAL_SECONDS]
+            )
+            self._set_labels(run, list(dict.fromkeys([*(self._labels(run) or []), *record.labels])))
+            present, taken = self.results(run), 0
+            for label, entry in record.entries.items():
+                if label not in present or _precedence(entry.result) > _precedence(present[label]):
+                    self._add(run, label, entry.form, entry.result)
+                    taken += 1
+        return run, taken
 
     def run(self, number: int) -> Run:
         for found in self._runs("id = ?", number):
@@ -101,12 +164,15 @@ class Records:
         return [Run(*row) for row in self._database.execute(query, [value])]
 
     def add(self, run: Run, test: Test, result: Result) -> None:
+        self._add(run, test.label, test.form, result)
+
+    def _add(self, run: Run, label: str, form: str, result: Result) -> None:
         output = result.output[-OUTPUT_CHARACTERS_MAX:].encode(errors="replace").decode() if result.failed else ""
         times = [time.time(), result.wall_seconds, result.cpu_seconds]
         outcome = [result.passed, result.failed, json.dumps(result.skips), json.dumps(result.reasons), output]
         self._database.execute(
             "INSERT OR REPLACE INTO results VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            [run.number, test.label, test.form, *times, *outcome],
+            [run.number, label, form, *times, *outcome],
         )
 
     def results(self, run: Run) -> dict[str, Result]:
