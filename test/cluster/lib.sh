@@ -142,6 +142,7 @@ prepare_runs() {
 }
 end_runs() {
   local status=$?
+  if timed_out; then status=124; fi
   for cluster in "$runs"/*/cluster; do [ ! -e "$cluster/run" ] || minicluster down >/dev/null 2>&1 || true; done
   release_memory "$runs" $status
 }
@@ -167,8 +168,13 @@ with_transport() { # MODE FUNCTION
   "$2"
 }
 
+# Whether tools/test is ending the script at its time limit. After SIGTERM, $? in an EXIT trap is that of the last command
+# that completed. A trap for TERM would not do: bash delays it until the foreground command ends, and that command may hang.
+timed_out() { [ -e "${TRAINFS_TIMEOUT_MARKER:-}" ]; }
+
 stop_cluster() {
   local status=$?
+  if timed_out; then status=124; fi
   trap - EXIT
   for undo in "${at_exit[@]}"; do $undo || true; done
   if [ $status != 0 ] && [ $status != 77 ]; then

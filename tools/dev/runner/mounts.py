@@ -29,6 +29,10 @@ class Mounts:
         namespace = [] if self.process == "self" else ["nsenter", "--target", self.process, "--mount", "--root"]
         return [*namespace, "env", "-C", str(directory)]
 
+    def path(self, absolute: Path) -> str:
+        """The path by which the runner reaches a file there."""
+        return f"/proc/{self.process}/root{absolute}"
+
     def types(self) -> dict[str, str]:
         """Maps each mount point to its type of file system."""
         text = Path("/proc", self.process, "mountinfo").read_text(errors="surrogateescape")

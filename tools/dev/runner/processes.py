@@ -49,8 +49,9 @@ class Processes:
         output: IO[str],
         errors: IO[str] | None,
         variables: Mapping[str, str],
+        timeout_marker: Path | None = None,
     ) -> Ending:
-        """With `errors=None`, standard error stays that of the runner."""
+        """With `errors=None`, standard error stays that of the runner. A timeout creates the marker before SIGTERM."""
         reading, writing = os.pipe()
         with open(reading) as report:
             with open(writing, "w"), self._lock:
@@ -70,6 +71,9 @@ class Processes:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 process.wait(seconds)
             timed_out = process.poll() is None
+            if timed_out and timeout_marker:
+                with contextlib.suppress(OSError):
+                    timeout_marker.touch()
             _end_group(process)
             with self._lock:
                 self._running.discard(process)
