@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 #include "trainfs/protocol/bulk.h"
 
@@ -33,7 +34,8 @@ BlockRange segmentOf(const FragmentShape& shape, uint64_t block) {
 ChecksumTable::ChecksumTable(ParityCode code, BlockRange blocks)
     : code_(code),
       blocks_(blocks),
-      words_((blocks.end - blocks.first) * code.data, kUnknownChecksum) {}
+      words_((blocks.end - blocks.first) * code.data, kUnknownChecksum),
+      unconfirmed_(words_.size()) {}
 
 bool ChecksumTable::areUnanimous(std::span<const ChecksumTable> tables) {
   return tables.size() >= 2 && std::ranges::count(tables[0].words_, kUnknownChecksum) == 0 &&
@@ -53,17 +55,42 @@ ChecksumTable ChecksumTable::merge(std::span<const ChecksumTable> tables, Checks
       best = table.at(block);
       bestSupport = support;
     }
-    std::ranges::copy(best, stored.at(block).begin());
+    for (uint32_t i = 0; i < best.size(); ++i) {
+      const size_t word = stored.wordOf(i, block);
+      const auto agreeing = std::ranges::count_if(
+          tables, [&](const ChecksumTable& table) { return table.words_[word] == best[i]; });
+      stored.unconfirmed_[word] = agreeing == 1 && stored.words_[word] != best[i];
+      stored.words_[word] = best[i];
+    }
   }
+  for (const ChecksumTable& table : tables) stored.addCandidate(table);
   return stored;
 }
 
+void ChecksumTable::addCandidate(const ChecksumTable& table) {
+  ChecksumTable candidate(code_, blocks_);
+  std::ranges::transform(
+      words_, table.words_, candidate.words_.begin(), [](uint64_t chosen, uint64_t offered) {
+        return chosen == kUnknownChecksum && offered != kNoDataChecksum ? offered : chosen;
+      });
+  if (candidate.words_ != words_) candidates_.push_back(std::move(candidate));
+}
+
+size_t ChecksumTable::wordOf(uint32_t fragment, uint64_t block) const {
+  return ((block - blocks_.first) * code_.data) + fragment;
+}
+
+std::span<const uint64_t> ChecksumTable::part(uint64_t index) const {
+  const auto rest = words().subspan(index * kSegmentBlocks);
+  return rest.first(std::min<size_t>(rest.size(), kSegmentBlocks));
+}
+
 std::span<uint64_t> ChecksumTable::at(uint64_t block) {
-  return words().subspan((block - blocks_.first) * code_.data, code_.data);
+  return words().subspan(wordOf(0, block), code_.data);
 }
 
 std::span<const uint64_t> ChecksumTable::at(uint64_t block) const {
-  return words().subspan((block - blocks_.first) * code_.data, code_.data);
+  return words().subspan(wordOf(0, block), code_.data);
 }
 
 bool ChecksumTable::isKnown(uint64_t block) const {
@@ -79,6 +106,31 @@ bool ChecksumTable::contradicts(uint32_t fragment, uint64_t block, uint64_t chec
   if (fragment >= code_.data)
     return checksum == kNoDataChecksum && isKnown(block) && !isHole(fragment, block);
   return at(block)[fragment] != kUnknownChecksum && at(block)[fragment] != checksum;
+}
+
+bool ChecksumTable::isUnconfirmed(uint32_t fragment, uint64_t block) const {
+  return unconfirmed_[wordOf(fragment, block)];
+}
+
+bool ChecksumTable::confirms(uint32_t fragment, uint64_t block, uint64_t checksum) const {
+  const auto hasIt = [&](const ChecksumTable& table) {
+    return table.at(block)[fragment] == checksum;
+  };
+  return hasIt(*this) || std::ranges::any_of(candidates_, hasIt);
+}
+
+std::optional<ChecksumTable> ChecksumTable::rival(uint64_t part,
+                                                  std::span<const uint64_t> own) const {
+  std::optional<ChecksumTable> other;
+  if (std::ranges::all_of(own, [](uint64_t word) { return word == kNoDataChecksum; })) return other;
+  for (size_t i = 0; i < own.size(); ++i) {
+    const size_t word = (part * kSegmentBlocks) + i;
+    if (own[i] == words_[word] || own[i] == kUnknownChecksum) continue;
+    if (!unconfirmed_[word]) return std::nullopt;
+    if (!other) other = *this;
+    other->words_[word] = own[i];
+  }
+  return other;
 }
 
 }  // namespace trainfs::oss

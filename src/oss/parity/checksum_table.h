@@ -2,7 +2,9 @@
 // when their witnesses disagree. Pure. docs/formats/parity.md has the stored form.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -35,6 +37,9 @@ class ChecksumTable {
   // In the stored order.
   std::span<uint64_t> words() { return words_; }
   std::span<const uint64_t> words() const { return words_; }
+  // The words that a fragment stores in one block.
+  std::span<const uint64_t> part(uint64_t index) const;
+  uint64_t parts() const { return (words_.size() + kSegmentBlocks - 1) / kSegmentBlocks; }
   // One for each data fragment.
   std::span<uint64_t> at(uint64_t block);
   std::span<const uint64_t> at(uint64_t block) const;
@@ -45,10 +50,27 @@ class ChecksumTable {
   // write.
   bool contradicts(uint32_t fragment, uint64_t block, uint64_t checksum) const;
 
+  // One table is the only witness of this checksum, and that table may be corrupt.
+  bool isUnconfirmed(uint32_t fragment, uint64_t block) const;
+  // What the vote has left open: for each table, this one with its gaps filled from that one. Only
+  // a block that matches such a checksum shows that it is right. They offer no holes, because a
+  // lost write leaves zeros in a table and in a block alike.
+  std::span<const ChecksumTable> candidates() const { return candidates_; }
+  // This table or a candidate has that checksum for the block of a data fragment.
+  bool confirms(uint32_t fragment, uint64_t block, uint64_t checksum) const;
+  // `own` is a member's version of that part. Returns this table with the checksums in which `own`
+  // differs. None if there are none, if `own` is unwritten, or if it contradicts a confirmed one.
+  std::optional<ChecksumTable> rival(uint64_t part, std::span<const uint64_t> own) const;
+
  private:
+  size_t wordOf(uint32_t fragment, uint64_t block) const;
+  void addCandidate(const ChecksumTable& table);
+
   ParityCode code_;
   BlockRange blocks_;
   std::vector<uint64_t> words_;
+  std::vector<bool> unconfirmed_;  // one for each word
+  std::vector<ChecksumTable> candidates_;
 };
 
 }  // namespace trainfs::oss

@@ -180,7 +180,9 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
       continue;
     }
     noteLost(first + i);
-    const uint64_t expected = isData() ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
+    // The other members take this checksum for a witness, so it must not repeat a single table.
+    const bool isKnown = isData() && !table.isUnconfirmed(epoch_.fragment, first + i);
+    const uint64_t expected = isKnown ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
     checksums.at(i) = expected == kNoDataChecksum ? zeroBlockSum() : expected;
   }
   while (wanted != 0) {
@@ -208,10 +210,9 @@ Task<Result<BlockMask>> FragmentRepair::provenTableBlocks(const ChecksumTable& t
 
 // `table` may rest on one witness, so a proven block stays. The scrubber decides between the two.
 Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
-  const auto words = table.words();
-  const uint64_t first = sources_.shape().tableOffset(table.blocks().first) / kBlockBytes;
-  const BlockRange blocks{.first = first, .end = first + blocksOf(words.size_bytes())};
-  std::vector<uint64_t> own(blocks.end - blocks.first, kNoDataChecksum);
+  const uint64_t first = firstBlockOf(table);
+  const BlockRange blocks{.first = first, .end = first + table.parts()};
+  std::vector<uint64_t> own(table.parts(), kNoDataChecksum);
   if (keepsFile_) {
     // A block without a usable checksum is overwritten like any other.
     const auto found = co_await member_.store.confirmedChecksums(fragment_, blocks);
@@ -221,16 +222,22 @@ Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
   if (!proven) co_return proven.error();
   for (size_t i = 0; i < own.size(); ++i) {
     if (hasBlock(*proven, i)) continue;
-    auto part = words.subspan(i * kSegmentBlocks);
-    part = part.first(std::min<size_t>(part.size(), kSegmentBlocks));
+    const auto part = table.part(i);
     const bool hasGaps = std::ranges::count(part, kUnknownChecksum) > 0;
     if (hasGaps && sources_.awaitsMember()) co_return Errno(EAGAIN);
     const bool isZeros =
         std::ranges::all_of(part, [](uint64_t word) { return word == kNoDataChecksum; });
     if (own[i] == kNoDataChecksum ? isZeros : hasGaps) continue;
-    const uint64_t checksum = blockSum(part.data(), part.size_bytes());
-    if (auto status = co_await write(first + i, std::as_bytes(part), &checksum); !status)
-      co_return status;
+    const auto words = co_await chooseTablePart(table, i);
+    if (!words) co_return words.error();
+    if (words->empty()) {
+      if (sources_.awaitsMember()) co_return Errno(EAGAIN);
+      noteLost(first + i);
+      continue;
+    }
+    const auto bytes = std::as_bytes(std::span(*words));
+    const uint64_t checksum = blockSum(bytes.data(), bytes.size());
+    if (auto status = co_await write(first + i, bytes, &checksum); !status) co_return status;
   }
   co_return Done{};
 }

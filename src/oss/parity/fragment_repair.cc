@@ -17,6 +17,13 @@
 
 namespace trainfs::oss {
 
+namespace {
+
+// So many blocks are decoded to decide between two versions of one part of a table.
+constexpr size_t kDisputedBlocksMax = 16;
+
+}  // namespace
+
 FragmentRepair::FragmentRepair(GroupMember& member, ChainEpoch& epoch, ObjectId fragment)
     : member_(member),
       epoch_(epoch),
@@ -38,6 +45,11 @@ Errno FragmentRepair::localFailure(Errno error) const {
   if (epoch_.ended) return Errno(ESTALE);
   if (code == EMFILE || code == ENFILE || code == ENOMEM || code == EAGAIN) return Errno(EAGAIN);
   return Errno(code == ENOSPC ? ENOSPC : EROFS);
+}
+
+// Where a parity fragment stores the table.
+uint64_t FragmentRepair::firstBlockOf(const ChecksumTable& table) const {
+  return sources_.shape().tableOffset(table.blocks().first) / kBlockBytes;
 }
 
 // 0 if there is no file.
@@ -116,7 +128,8 @@ Task<Result<BlockMask>> FragmentRepair::readOwnBlocks(const ChecksumTable& table
     if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
     if (!slice || slice->data.size() != kBlockBytes) continue;
     std::ranges::copy(slice->data, &window[i * kBlockBytes]);
-    if (isData() && parity::contentChecksum(room.data()) == table.at(first + i)[epoch_.fragment])
+    if (isData() &&
+        table.confirms(epoch_.fragment, first + i, parity::contentChecksum(room.data())))
       confirmed |= 1U << i;
   }
   co_return confirmed;
@@ -225,15 +238,12 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::differingBlocks() {
         blocks.push_back(block);
     co_return blocks;
   }
-  const auto words = table_->words();
-  const uint64_t first = sources_.shape().tableOffset(segment.first) / kBlockBytes;
-  const uint64_t count = blocksOf(words.size_bytes());
+  const uint64_t first = firstBlockOf(*table_), count = table_->parts();
   const auto own =
       FetchedBlocks::of(co_await member_.readBlocks(fragment_, first, (1U << count) - 1));
   if (!own) co_return Errno(EAGAIN);
   for (uint64_t i = 0; i < count; ++i) {
-    auto part = words.subspan(i * kSegmentBlocks);
-    part = part.first(std::min<size_t>(part.size(), kSegmentBlocks));
+    const auto part = table_->part(i);
     // The scrubber has dealt with unreadable blocks already.
     if (own->at(i) != nullptr && std::memcmp(own->at(i), part.data(), part.size_bytes()) != 0 &&
         std::ranges::count(part, kUnknownChecksum) == 0)
@@ -247,8 +257,7 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::differingBlocks() {
 // could decode each of them.
 Task<Result<bool>> FragmentRepair::addWrongParity(const BlockSet& unproven,
                                                   std::vector<uint64_t>& blocks) {
-  // During a member move, recover() may return the other member's block unchecked.
-  if (isData() || epoch_.row.members.size() != membersOf(group_)) co_return false;
+  if (isData()) co_return false;
   const BlockRange segment = table_->blocks();
   const auto own = co_await member_.store.contentChecksums(fragment_, segment);
   if (!own || own->empty()) co_return Errno(EAGAIN);
@@ -271,7 +280,7 @@ Task<Result<bool>> FragmentRepair::addWrongParity(const BlockSet& unproven,
     const uint64_t block = candidates[i];
     if (auto status = mayContinue(); !status) co_return status.error();
     const BlockMask got =
-        co_await sources_.recover(*table_, block, 1, decoded, /*withFormer=*/false);
+        co_await sources_.decode(*table_, block, 1, decoded, /*withFormer=*/false);
     co_await sources_.pace();
     isDecoded = isDecoded && got != 0;
     if (got == 0 || parity::contentChecksum(decoded.data()) == (*own)[block - segment.first])
@@ -338,13 +347,51 @@ Task<Status> FragmentRepair::repairUnits(uint64_t first, BlockMask wanted) {
   co_return Done{};
 }
 
+// The words to store for that part of the table. If only one other table contradicts this file's,
+// either may be the corrupt one, whatever checksums the index has. A decoding then decides. The
+// result is empty if none succeeds.
+Task<Result<std::vector<uint64_t>>> FragmentRepair::chooseTablePart(const ChecksumTable& table,
+                                                                    uint64_t part) {
+  const auto wordsOf = [part](const ChecksumTable& chosen) {
+    return std::vector(chosen.part(part).begin(), chosen.part(part).end());
+  };
+  const uint64_t place = firstBlockOf(table) + part;
+  const FileRange bytes{place * kBlockBytes, table.part(part).size_bytes()};
+  std::vector<std::byte> room(kBlockBytes);
+  const auto slice =
+      co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kCopied);
+  if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+  if (!slice || slice->data.size() != bytes.lengthBytes) co_return wordsOf(table);
+  std::vector<uint64_t> own(table.part(part).size());
+  std::memcpy(own.data(), slice->data.data(), bytes.lengthBytes);
+  const auto rival = table.rival(part, own);
+  if (!rival) co_return wordsOf(table);
+  // The stored checksum is a second witness, if it is that of the other table.
+  const BlockRange range{.first = place, .end = place + 1};
+  const auto stored = co_await member_.store.checksums(fragment_, range);
+  if (stored && stored->sums.size() == 1 &&
+      stored->sums[0] == blockSum(table.part(part).data(), bytes.lengthBytes))
+    co_return wordsOf(table);
+
+  size_t disputed = 0, won = 0;
+  for (uint64_t block = table.blocks().first; block < table.blocks().end; ++block) {
+    if (std::ranges::equal(table.at(block), rival->at(block))) continue;
+    if (++disputed > kDisputedBlocksMax) break;
+    if (co_await sources_.decode(table, block, 1, room) != 0) co_return wordsOf(table);
+    if (co_await sources_.decode(*rival, block, 1, room) != 0) ++won;
+  }
+  const bool hasWon = won == std::min(disputed, kDisputedBlocksMax);
+  co_return hasWon ? wordsOf(*rival) : std::vector<uint64_t>{};
+}
+
 Task<Status> FragmentRepair::repairTableBlock(uint64_t block) {
   co_await loadTable(block);
-  const uint64_t first = sources_.shape().tableOffset(table_->blocks().first) / kBlockBytes;
-  auto part = table_->words().subspan((block - first) * kSegmentBlocks);
-  part = part.first(std::min<size_t>(part.size(), kSegmentBlocks));
-  if (std::ranges::count(part, kUnknownChecksum) == 0)
-    co_return co_await restore(block, std::as_bytes(part));
+  const uint64_t part = block - firstBlockOf(*table_);
+  if (std::ranges::count(table_->part(part), kUnknownChecksum) == 0) {
+    const auto words = co_await chooseTablePart(*table_, part);
+    if (!words) co_return words.error();
+    if (!words->empty()) co_return co_await restore(block, std::as_bytes(std::span(*words)));
+  }
   if (sources_.awaitsMember())
     isIncomplete_ = true;
   else

@@ -45,6 +45,7 @@ class FragmentRepair {
   bool isData() const { return epoch_.fragment < codeOf(group_).data; }
   uint64_t lengthBytes() const { return sources_.shape().lengthBytes(epoch_.fragment); }
   Errno localFailure(Errno error) const;
+  uint64_t firstBlockOf(const ChecksumTable& table) const;
   uint64_t fileBytes() const;
   Task<Result<uint64_t>> usableBytes();
   Task<Result<bool>> isUsable();
@@ -54,6 +55,7 @@ class FragmentRepair {
   void noteLost(uint64_t block);
   Task<Result<BlockMask>> readOwnBlocks(const ChecksumTable& table, uint64_t first,
                                         BlockMask wanted, std::span<std::byte> window);
+  Task<Result<std::vector<uint64_t>>> chooseTablePart(const ChecksumTable& table, uint64_t part);
 
   // -- fragment_rebuild.cc: the whole fragment --
   Task<Result<bool>> replace();

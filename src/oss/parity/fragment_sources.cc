@@ -254,20 +254,21 @@ Task<BlockMask> FragmentSources::copy(Holders same, const ChecksumTable& table, 
   co_return copied;
 }
 
-bool FragmentSources::decode(const Fetched& fetched, std::span<const uint64_t> checksums,
-                             uint64_t index, std::byte* block) {
+bool FragmentSources::decodeBlock(const Fetched& fetched, const ChecksumTable& table,
+                                  uint64_t first, uint64_t index, std::byte* block) {
   std::array<const std::byte*, kFragmentsMax> have{};
   std::array<std::byte*, kFragmentsMax> wanted{};
   for (uint32_t i = 0; i < code_.fragments(); ++i) {
     if (i == epoch_.fragment)
       wanted.at(i) = block;
-    else if (i < code_.data && checksums[i] == kNoDataChecksum)
+    else if (i < code_.data && table.isHole(i, first + index) &&
+             !table.isUnconfirmed(i, first + index))
       have.at(i) = parity::blockOfZeros().data();
     else
       for (const FetchedBlocks& blocks : fetched.at(i))
         if (have.at(i) == nullptr) have.at(i) = blocks.at(index);
   }
-  return recovery_.recover(std::span(have).first(code_.fragments()), checksums,
+  return recovery_.recover(std::span(have).first(code_.fragments()), table.at(first + index),
                            std::span(wanted).first(code_.fragments()));
 }
 
@@ -283,16 +284,32 @@ Task<BlockMask> FragmentSources::decodeWith(const Holders& holders, Fetched& fet
   for (size_t i = 0; i < holders.size(); ++i)
     fetched.at(holders[i].fragment).push_back(std::move(blocks[i]));
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
-    if (hasBlock(wanted, i) && decode(fetched, table.at(first + i), i, &window[i * kBlockBytes]))
+    if (hasBlock(wanted, i) && decodeBlock(fetched, table, first, i, &window[i * kBlockBytes]))
       got |= 1U << i;
   co_return got;
 }
 
-// It reads K other fragments, and the rest only for the blocks that those do not give.
 Task<BlockMask> FragmentSources::recover(const ChecksumTable& table, uint64_t first,
-                                         BlockMask wanted, std::span<std::byte> window,
-                                         bool withFormer) {
+                                         BlockMask wanted, std::span<std::byte> window) {
   BlockMask got = co_await copy(holders_, table, first, wanted, window);
+  got |= co_await decode(table, first, wanted & ~got, window);
+  for (const ChecksumTable& candidate : table.candidates()) {
+    BlockMask open = 0;
+    for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
+      if (hasBlock(wanted & ~got, i) && !table.isKnown(first + i)) open |= 1U << i;
+    got |= co_await decode(candidate, first, open, window);
+  }
+  if (got == wanted) co_return got;
+  Holders former = co_await formerHolders();
+  got |= co_await copy(std::move(former), table, first, wanted & ~got, window);
+  co_return got;
+}
+
+// It reads K other fragments, and the rest only for the blocks that those do not give.
+Task<BlockMask> FragmentSources::decode(const ChecksumTable& table, uint64_t first,
+                                        BlockMask wanted, std::span<std::byte> window,
+                                        bool withFormer) {
+  BlockMask got = 0;
   std::array<Holders, 2> rounds;
   uint32_t chosen = 0;
   for (const Holder& holder : holders_) {
@@ -306,7 +323,6 @@ Task<BlockMask> FragmentSources::recover(const ChecksumTable& table, uint64_t fi
     got |= co_await decodeWith(holders, fetched, table, first, wanted & ~got, window);
   if (got == wanted || !withFormer) co_return got;
   Holders former = co_await formerHolders();
-  got |= co_await copy(former, table, first, wanted & ~got, window);
   std::erase_if(former,
                 [this](const Holder& holder) { return holder.fragment == epoch_.fragment; });
   if (!former.empty())

@@ -40,9 +40,13 @@ class FragmentSources {
 
   Task<ChecksumTable> table(BlockRange segment);
   // Copies or decodes the wanted blocks of the window that begins with block `first`, each to its
-  // place in `window`. Returns those that it has got. Former members are the last resort.
+  // place in `window`. Returns those that it has got. The table's candidates and former members are
+  // the last resort.
   Task<BlockMask> recover(const ChecksumTable& table, uint64_t first, BlockMask wanted,
-                          std::span<std::byte> window, bool withFormer = true);
+                          std::span<std::byte> window);
+  // Likewise, but only by decoding with this table. A copy of parity would be unchecked.
+  Task<BlockMask> decode(const ChecksumTable& table, uint64_t first, BlockMask wanted,
+                         std::span<std::byte> window, bool withFormer = true);
   // Waits for as long as the rebuild rate demands, here and at the sources.
   Task<> pace();
 
@@ -75,8 +79,8 @@ class FragmentSources {
                              uint64_t first, BlockMask wanted, std::span<std::byte> window);
   Task<BlockMask> copy(Holders same, const ChecksumTable& table, uint64_t first, BlockMask wanted,
                        std::span<std::byte> window);
-  bool decode(const Fetched& fetched, std::span<const uint64_t> checksums, uint64_t index,
-              std::byte* block);
+  bool decodeBlock(const Fetched& fetched, const ChecksumTable& table, uint64_t first,
+                   uint64_t index, std::byte* block);
 
   GroupMember& member_;
   ChainEpoch& epoch_;

@@ -146,6 +146,15 @@ class GroupFixture final : public PeerLinks {
   // From here on, `i` is the number of a fragment.
   Node& holder(uint32_t i) const { return *nodes[row.members[i].ost]; }
   std::string pathOf(uint32_t i) const { return holder(i).store.pathOf(id(i)); }
+  // As a client reads it.
+  Result<Bytes> readBlock(uint32_t i, uint64_t block) {
+    Bytes room(kBlockBytes);
+    const auto slice =
+        wait(holder(i).groups.read(kTestGroup, id(i), {block * kBlockBytes, kBlockBytes}, room,
+                                   ObjectStore::Reading::kVerified));
+    if (!slice) return slice.error();
+    return Bytes(slice->data.begin(), slice->data.end());
+  }
   void corrupt(uint32_t i, uint64_t block) {
     flipByte(pathOf(i), static_cast<off_t>(block * kBlockBytes));
   }

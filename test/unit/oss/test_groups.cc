@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "group_fixture.h"
-#include "oss/parity/checksum_table.h"
 
 namespace trainfs::oss::groups_test {
 
@@ -262,16 +261,11 @@ TEST_CASE("an OST that joins again with another fragment offers the old one", "[
 
 TEST_CASE("a block that contradicts the table fails until it is decoded", "[oss][parity]") {
   GroupFixture f;
-  const ObjectId fragment = GroupFixture::id(0);
-  Groups& groups = f.nodes[0]->groups;
   REQUIRE(f.write(0, Bytes(kBlockBytes, std::byte{1})) == 0);
   f.sealAll();
   f.setState({1, 2}, MemberState::kOffline);
-  CHECK(f.wait(groups.compare(kTestGroup, fragment)).errnoOrZero() == EAGAIN);
-  Bytes room(kBlockBytes);
-  const auto slice = f.wait(
-      groups.read(kTestGroup, fragment, {0, kBlockBytes}, room, ObjectStore::Reading::kVerified));
-  CHECK(slice.errnoOrZero() == EIO);
+  CHECK(f.compare(0).errnoOrZero() == EAGAIN);
+  CHECK(f.readBlock(0, 0).errnoOrZero() == EIO);
   f.setState({1, 2}, MemberState::kServing);
   CHECK(f.repair(0).ok());
   CHECK(f.readsRight(0, 0));
@@ -279,8 +273,6 @@ TEST_CASE("a block that contradicts the table fails until it is decoded", "[oss]
 
 TEST_CASE("a block that contradicts the table fails among too few fragments", "[oss][parity]") {
   GroupFixture f;
-  const ObjectId fragment = GroupFixture::id(0);
-  Groups& groups = f.nodes[0]->groups;
   REQUIRE(f.write(0, Bytes(kBlockBytes, std::byte{1})) == 0);
   f.sealAll();
   const bool areDown = GENERATE(false, true);
@@ -290,14 +282,8 @@ TEST_CASE("a block that contradicts the table fails among too few fragments", "[
     for (const uint32_t i : {2, 3, 4}) f.destroy(i);
   const Bytes before = f.fileOf(0);
   for (const uint32_t i : {0, 1, 5}) CHECK(f.compare(i).errnoOrZero() == (areDown ? EAGAIN : EIO));
-  const auto readBlock = [&](uint64_t block) {
-    Bytes room(kBlockBytes);
-    const auto slice = f.wait(groups.read(kTestGroup, fragment, {block * kBlockBytes, kBlockBytes},
-                                          room, ObjectStore::Reading::kVerified));
-    return slice.errnoOrZero();
-  };
-  CHECK(readBlock(0) == EIO);
-  CHECK(readBlock(1) == 0);
+  CHECK(f.readBlock(0, 0).errnoOrZero() == EIO);
+  CHECK(f.readBlock(0, 1).ok());
   CHECK(std::ranges::equal(f.fileOf(0), before));
   for (const uint32_t i : {1, 5}) CHECK(f.readsRight(i, i));
 }
@@ -333,35 +319,6 @@ TEST_CASE("a rebuild keeps the bytes that no table can confirm", "[oss][parity]"
   f.corrupt(4, 16);  // as it was
   CHECK(f.repair(0).ok());
   CHECK(f.readsRight(0, 0));
-}
-
-TEST_CASE("a rebuild replaces a table only if its own checksum is no proof", "[oss][parity]") {
-  GroupFixture f;
-  f.sealAll();
-  f.corrupt(4, 16);  // the table
-  f.corruptRecord(4);
-  SECTION("the wrong table has got a new checksum") {
-    f.loseSeal(5, /*isOpenAgain=*/false);
-    f.loseChecksums(3);  // so the data fragments cannot replace it
-    (void)f.repair(4);
-    REQUIRE_FALSE(f.hasRightFile(4));
-    (void)f.repair(5);
-    REQUIRE(f.hasRightFile(5));
-  }
-  SECTION("a first rebuild of the wrong table is interrupted") {
-    f.destroy(0);
-    f.loseSeal(4, /*isOpenAgain=*/false);
-    REQUIRE(f.wait(f.holder(4).store.dropRecord(GroupFixture::id(4))).ok());
-    REQUIRE(f.wait(f.holder(4).store.sync(GroupFixture::id(4))).ok());
-    f.restart(4);
-    CHECK(f.repair(4).ok());
-    REQUIRE(f.hasRightFile(4));
-  }
-  for (const uint32_t i : {3, 4, 0}) {
-    CHECK(f.repair(i).ok());
-    CHECK(f.compare(i).ok());
-  }
-  for (uint32_t i = 0; i < kSpareOst; ++i) CHECK(f.readsRight(i, i));
 }
 
 TEST_CASE("a fragment without a seal and without any table keeps its bytes", "[oss][parity]") {
@@ -452,21 +409,6 @@ TEST_CASE("a row beyond repair does not end the scrub of parity", "[oss][parity]
   const Bytes file = f.fileOf(4);
   const auto second = [](const Bytes& all) { return std::span(all).subspan(kBlockBytes); };
   CHECK(std::ranges::equal(second(file), second(f.fragments[4])));
-}
-
-TEST_CASE("the data fragments decide between tables that differ", "[oss][parity]") {
-  const BlockRange blocks{.first = 0, .end = 1};
-  const auto tableOf = [&](const std::vector<uint64_t>& words) {
-    ChecksumTable table(kGroupCode, blocks);
-    std::ranges::copy(words, table.words().begin());
-    return table;
-  };
-  const auto right = tableOf({1, 2, 3, 4}), zeros = tableOf({0, 0, 0, 0});
-  const auto stored = tableOf({1, 2, 3, kUnknownChecksum});
-  CHECK(ChecksumTable::merge(std::vector{zeros, right}, stored).at(0)[3] == 4);
-  CHECK_FALSE(ChecksumTable::merge(std::vector{zeros}, stored).isKnown(0));
-  CHECK_FALSE(ChecksumTable::merge(std::vector{right, tableOf({1, 2, 3, 5})}, stored).isKnown(0));
-  CHECK(ChecksumTable::merge(std::vector{right}, tableOf({9, 2, 3, 4})).at(0)[0] == 1);
 }
 
 }  // namespace trainfs::oss::groups_test

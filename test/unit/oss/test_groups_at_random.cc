@@ -38,7 +38,7 @@ class GroupSchedule {
     }
     if (random_.chance(40)) replaceByMistake(anyFragment());
     for (uint64_t down = random_.between(0, 3); down > 0; --down) takeDown(anyFragment());
-    if (hasUndetectableDamage() || hasUndecidableTables(damaged.size())) return false;
+    if (hasUndetectableDamage()) return false;
     for (uint64_t steps = random_.between(0, 6); steps > 0; --steps) scrub(anyFragment());
     f_.setState({0, 1, 2, 3, 4, 5}, MemberState::kServing);
 
@@ -58,10 +58,7 @@ class GroupSchedule {
   struct Faults {
     bool isWitness = true;  // undamaged, on its old OST, and up
     bool hasZeroedBlock = false, hasLostChecksums = false, isShort = false;
-    bool hasWrongTable = false, hasCorruptRecord = false;
     bool hasFalseHole() const { return hasZeroedBlock && hasLostChecksums; }
-    bool hasFalseTable() const { return hasWrongTable && hasCorruptRecord; }
-    bool isUnproven() const { return hasCorruptRecord || hasLostChecksums; }
   };
 
   // A zeroed block whose checksum is lost too looks like a hole to its own member. Only a table and
@@ -74,13 +71,6 @@ class GroupSchedule {
            (wrong->isShort || std::ranges::count_if(faults_, &Faults::hasFalseHole) > 1 ||
             std::ranges::none_of(data, &Faults::isWitness) ||
             std::ranges::none_of(parity, &Faults::isWitness));
-  }
-
-  // Nothing decides between two tables that have both lost their checksums.
-  bool hasUndecidableTables(size_t damaged) const {
-    const auto parity = std::span(faults_).subspan(kGroupCode.data);
-    return damaged > kGroupCode.parity && std::ranges::any_of(parity, &Faults::hasFalseTable) &&
-           std::ranges::all_of(parity, &Faults::isUnproven);
   }
 
   uint32_t anyFragment() { return random_.between(0, kFragments - 1); }
@@ -97,7 +87,6 @@ class GroupSchedule {
     switch (random_.between(0, 8)) {
       case 0:
       case 1:
-        faults_.at(i).hasWrongTable |= block == 16;
         return f_.corrupt(note("flip block " + std::to_string(block) + " of", i), block);
       case 2:
         faults_.at(i).hasZeroedBlock = true;
@@ -112,7 +101,6 @@ class GroupSchedule {
         faults_.at(i).hasLostChecksums = true;
         return f_.loseChecksums(note("lose the checksums of", i));
       case 6:
-        faults_.at(i).hasCorruptRecord = true;
         return f_.corruptRecord(note("corrupt the record of", i));
       case 7:
         return f_.loseSeal(note("lose the marks of", i), /*isOpenAgain=*/false);
@@ -176,11 +164,8 @@ class GroupSchedule {
   // A client reads a data fragment without any other witness.
   void checkRead(uint32_t i, uint64_t block) {
     if (i >= kGroupCode.data) return;
-    Bytes room(kBlockBytes);
-    const auto slice = f_.wait(f_.holder(i).groups.read(kTestGroup, GroupFixture::id(i),
-                                                        {block * kBlockBytes, kBlockBytes}, room,
-                                                        ObjectStore::Reading::kVerified));
-    if (slice && slice->data.size() == kBlockBytes) REQUIRE(isRight(i, block, slice->data));
+    const auto bytes = f_.readBlock(i, block);
+    if (bytes && bytes->size() == kBlockBytes) REQUIRE(isRight(i, block, *bytes));
   }
 
   static std::span<const std::byte> blockOf(const Bytes& bytes, uint64_t block) {
