@@ -4,10 +4,12 @@
 #include <bit>
 #include <cerrno>
 #include <cstdint>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "base/task.h"
+#include "oss/chain/marks.h"
 #include "oss/chain/peer_message.h"
 #include "oss/parity/checksum_table.h"
 #include "oss/parity/group_member.h"
@@ -86,13 +88,30 @@ Task<bool> mayReleaseFragment(GroupMember& member, ChainEpoch& epoch, ObjectId f
     const PeerRequest request{
         .op = PeerOp::kFragmentChecksums, .flags = kPeerReleases, .object = fragment};
     const PeerReply theirs = co_await askHolder(member, epoch, holder->ost, request);
-    if (theirs.error == 0) co_return true;
+    if (theirs.error == 0 && !(own && theirs.sizeBytes < own->sizeBytes)) co_return true;
   } else if (holder != nullptr && own) {
     const bool isSame =
         co_await holderHasSameFragment(member, epoch, holder->ost, fragment, own->sizeBytes);
     if (isSame) co_return true;
   }
   co_return co_await isEncodedObjectGone(member, epoch, fragment);
+}
+
+Task<bool> restoreFragmentMarks(GroupMember& member, ChainEpoch& epoch) {
+  const LocalChange running(epoch);
+  for (std::optional<ObjectId> after = ObjectId{}; after;) {
+    const auto listing = co_await member.listOthers(epoch, *after);
+    if (!listing.isComplete || epoch.ended) co_return false;
+    std::vector<ObjectId> fragments;
+    for (const ObjectId& object : listing.page.objects)
+      for (uint32_t i = 0; i < codeOf(epoch.row.id).fragments(); ++i)
+        if (member.store.hasRecord(fragmentId(object, i)))
+          fragments.push_back(fragmentId(object, i));
+    const Status added = co_await member.marks.add(Mark::kObject, epoch.row.id, fragments);
+    if (!added) co_return false;
+    after = listing.page.last;
+  }
+  co_return true;
 }
 
 }  // namespace trainfs::oss

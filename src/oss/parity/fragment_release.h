@@ -13,4 +13,8 @@ namespace trainfs::oss {
 // confirm that the object is gone. The references outlive the call.
 Task<bool> mayReleaseFragment(GroupMember& member, ChainEpoch& epoch, ObjectId fragment);
 
+// No rebuild restores the marks that the index of a former member has lost, so its fragments would
+// stay for ever. This marks those whose objects the members list. False: try again later.
+Task<bool> restoreFragmentMarks(GroupMember& member, ChainEpoch& epoch);
+
 }  // namespace trainfs::oss

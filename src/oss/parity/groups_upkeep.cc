@@ -213,9 +213,12 @@ Task<> Groups::rebuildOne(ChainEpoch& epoch, ObjectId fragment, Pass& pass, Perm
 
 Task<> Groups::release(ChainEpochPtr epoch) {
   co_await awaitQuiet(*epoch);
+  bool hasMarks = !epoch->isFormer || !member_.index.hasLostRecords();
   for (std::chrono::seconds pause{1}; !epoch->ended;
        pause = std::min(2 * pause, kReleaseRetryPauseMax)) {
-    if (co_await removeUnneeded(*epoch)) break;
+    if (!hasMarks) hasMarks = co_await restoreFragmentMarks(member_, *epoch);
+    const Status removed = co_await removeUnneeded(*epoch);
+    if (removed && hasMarks) break;
     co_await sleepIn(member_.reactor, *epoch, pause);
   }
 }
