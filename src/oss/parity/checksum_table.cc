@@ -24,6 +24,10 @@ int supportOf(std::span<const uint64_t> entry, uint64_t block,
 
 }  // namespace
 
+bool hasOnlyHoles(std::span<const uint64_t> words) {
+  return std::ranges::all_of(words, [](uint64_t word) { return word == kNoDataChecksum; });
+}
+
 BlockRange segmentOf(const FragmentShape& shape, uint64_t block) {
   const uint64_t segment = block < shape.blocks() ? block / kSegmentBlocks
                                                   : (block - shape.blocks()) / shape.code().data;
@@ -112,6 +116,13 @@ bool ChecksumTable::isUnconfirmed(uint32_t fragment, uint64_t block) const {
   return unconfirmed_[wordOf(fragment, block)];
 }
 
+void ChecksumTable::overrule(uint32_t fragment, uint64_t block, uint64_t checksum) {
+  const size_t word = wordOf(fragment, block);
+  words_[word] = checksum;
+  unconfirmed_[word] = false;
+  for (ChecksumTable& candidate : candidates_) candidate.words_[word] = checksum;
+}
+
 bool ChecksumTable::confirms(uint32_t fragment, uint64_t block, uint64_t checksum) const {
   const auto hasIt = [&](const ChecksumTable& table) {
     return table.at(block)[fragment] == checksum;
@@ -122,7 +133,6 @@ bool ChecksumTable::confirms(uint32_t fragment, uint64_t block, uint64_t checksu
 std::optional<ChecksumTable> ChecksumTable::rival(uint64_t part,
                                                   std::span<const uint64_t> own) const {
   std::optional<ChecksumTable> other;
-  if (std::ranges::all_of(own, [](uint64_t word) { return word == kNoDataChecksum; })) return other;
   for (size_t i = 0; i < own.size(); ++i) {
     const size_t word = (part * kSegmentBlocks) + i;
     if (own[i] == words_[word] || own[i] == kUnknownChecksum) continue;

@@ -19,6 +19,9 @@ inline constexpr uint64_t kSegmentBlocks = kBlockBytes / sizeof(uint64_t);
 // Stands for a checksum that is lost, also on disk. No block is expected to match it.
 inline constexpr uint64_t kUnknownChecksum = 0xdbdbdbdbdbdbdbdb;
 
+// A part of a table like this may also be unwritten.
+bool hasOnlyHoles(std::span<const uint64_t> words);
+
 // The segment that has this block of a fragment's units, or whose table has this later block.
 BlockRange segmentOf(const FragmentShape& shape, uint64_t block);
 
@@ -52,6 +55,8 @@ class ChecksumTable {
 
   // One table is the only witness of this checksum, and that table may be corrupt.
   bool isUnconfirmed(uint32_t fragment, uint64_t block) const;
+  // Sets a checksum that is known to be right.
+  void overrule(uint32_t fragment, uint64_t block, uint64_t checksum);
   // What the vote has left open: for each table, this one with its gaps filled from that one. Only
   // a block that matches such a checksum shows that it is right. They offer no holes, because a
   // lost write leaves zeros in a table and in a block alike.
@@ -59,7 +64,7 @@ class ChecksumTable {
   // This table or a candidate has that checksum for the block of a data fragment.
   bool confirms(uint32_t fragment, uint64_t block, uint64_t checksum) const;
   // `own` is a member's version of that part. Returns this table with the checksums in which `own`
-  // differs. None if there are none, if `own` is unwritten, or if it contradicts a confirmed one.
+  // differs. None if there are none, or if it contradicts a confirmed one.
   std::optional<ChecksumTable> rival(uint64_t part, std::span<const uint64_t> own) const;
 
  private:

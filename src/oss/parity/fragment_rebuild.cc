@@ -64,15 +64,20 @@ Task<Result<bool>> FragmentRepair::replace() {
 }
 
 // A file of the right length stays, because it may have blocks that the other fragments cannot
-// give.
+// give. So does a short data fragment. In a short parity fragment, the end of the table would pass
+// for holes.
 Task<Status> FragmentRepair::prepareFile() {
   ObjectStore& store = member_.store;
   Status status = co_await member_.unsealForRepair(group_, fragment_);
   if (!status) co_return localFailure(status.error());
   auto bytes = co_await usableBytes();
-  if (bytes && *bytes != lengthBytes() && fileBytes() == lengthBytes()) {
+  const bool isShort = isData() && fileBytes() > 0 && fileBytes() < lengthBytes();
+  if (bytes && *bytes != lengthBytes() && (isShort || fileBytes() == lengthBytes())) {
     status = co_await store.dropRecord(fragment_);
     if (!status) co_return localFailure(status.error());
+    // If that fails, the file is discarded below.
+    if (isShort) (void)co_await store.resize(fragment_, lengthBytes(), Admission(epoch_.ended));
+    if (auto stopped = mayContinue(); !stopped) co_return stopped;
     bytes = co_await usableBytes();
   }
   if (!bytes) co_return bytes.error();
@@ -180,10 +185,11 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
       continue;
     }
     noteLost(first + i);
-    // The other members take this checksum for a witness, so it must not repeat a single table.
-    const bool isKnown = isData() && !table.isUnconfirmed(epoch_.fragment, first + i);
-    const uint64_t expected = isKnown ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
-    checksums.at(i) = expected == kNoDataChecksum ? zeroBlockSum() : expected;
+    // The other members take this checksum for a witness, so it must not repeat a single table. A
+    // repair would take that of a hole as the permission to write zeros.
+    const bool isKnown = isData() && !table.isUnconfirmed(epoch_.fragment, first + i) &&
+                         !table.isHole(epoch_.fragment, first + i);
+    checksums.at(i) = isKnown ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
   }
   while (wanted != 0) {
     const int index = std::countr_zero(wanted), count = std::countr_one(wanted >> index);
@@ -193,19 +199,6 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
     wanted &= ~(((1U << count) - 1) << index);
   }
   co_return Done{};
-}
-
-// The blocks of an earlier file's table that match checksums from before any loss of the record.
-Task<Result<BlockMask>> FragmentRepair::provenTableBlocks(const ChecksumTable& table,
-                                                          BlockRange blocks) {
-  const uint64_t count = blocks.end - blocks.first;
-  auto kept = co_await keptBlocks(table, blocks.first, (1U << count) - 1);
-  if (!kept || *kept == 0) co_return kept;
-  const Unproven unproven = co_await member_.store.unproven(fragment_);
-  for (uint64_t i = 0; i < count; ++i)
-    if (unproven.isPartial || unproven.blocks.overlaps({blocks.first + i, blocks.first + i + 1}))
-      *kept &= ~(1U << i);
-  co_return kept;
 }
 
 // `table` may rest on one witness, so a proven block stays. The scrubber decides between the two.
@@ -218,16 +211,18 @@ Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
     const auto found = co_await member_.store.confirmedChecksums(fragment_, blocks);
     own = found && !found->empty() ? *found : std::vector<uint64_t>(own.size(), kUnknownChecksum);
   }
-  const auto proven = co_await provenTableBlocks(table, blocks);
-  if (!proven) co_return proven.error();
+  const auto readable = co_await keptBlocks(table, first, (1U << own.size()) - 1);
+  if (!readable) co_return readable.error();
+  Unproven unproven;
+  if (*readable != 0) unproven = co_await member_.store.unproven(fragment_);
   for (size_t i = 0; i < own.size(); ++i) {
-    if (hasBlock(*proven, i)) continue;
+    const bool isProven =
+        !unproven.isPartial && !unproven.blocks.overlaps({first + i, first + i + 1});
+    if (hasBlock(*readable, i) && isProven) continue;
     const auto part = table.part(i);
     const bool hasGaps = std::ranges::count(part, kUnknownChecksum) > 0;
     if (hasGaps && sources_.awaitsMember()) co_return Errno(EAGAIN);
-    const bool isZeros =
-        std::ranges::all_of(part, [](uint64_t word) { return word == kNoDataChecksum; });
-    if (own[i] == kNoDataChecksum ? isZeros : hasGaps) continue;
+    if (own[i] == kNoDataChecksum ? hasOnlyHoles(part) : hasGaps) continue;
     const auto words = co_await chooseTablePart(table, i);
     if (!words) co_return words.error();
     if (words->empty()) {

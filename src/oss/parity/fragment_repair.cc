@@ -114,7 +114,8 @@ void FragmentRepair::noteLost(uint64_t block) {
 }
 
 // Copies the wanted blocks of the file to `window`, whatever checksums the index has for them.
-// Returns those that the table confirms. The place of an unreadable block stays as it is.
+// Returns those that the table or the parity confirms. The place of an unreadable block stays as it
+// is.
 Task<Result<BlockMask>> FragmentRepair::readOwnBlocks(const ChecksumTable& table, uint64_t first,
                                                       BlockMask wanted,
                                                       std::span<std::byte> window) {
@@ -128,9 +129,12 @@ Task<Result<BlockMask>> FragmentRepair::readOwnBlocks(const ChecksumTable& table
     if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
     if (!slice || slice->data.size() != kBlockBytes) continue;
     std::ranges::copy(slice->data, &window[i * kBlockBytes]);
-    if (isData() &&
-        table.confirms(epoch_.fragment, first + i, parity::contentChecksum(room.data())))
-      confirmed |= 1U << i;
+    if (!isData()) continue;
+    const uint64_t checksum = parity::contentChecksum(room.data());
+    bool isRight = table.confirms(epoch_.fragment, first + i, checksum);
+    if (!isRight)
+      isRight = co_await sources_.parityConfirms(table, epoch_.fragment, first + i, checksum);
+    if (isRight) confirmed |= 1U << i;
   }
   co_return confirmed;
 }
@@ -364,6 +368,7 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::chooseTablePart(const Checks
   if (!slice || slice->data.size() != bytes.lengthBytes) co_return wordsOf(table);
   std::vector<uint64_t> own(table.part(part).size());
   std::memcpy(own.data(), slice->data.data(), bytes.lengthBytes);
+  if (hasOnlyHoles(own)) co_return wordsOf(table);
   const auto rival = table.rival(part, own);
   if (!rival) co_return wordsOf(table);
   // The stored checksum is a second witness, if it is that of the other table.

@@ -65,7 +65,6 @@ class FragmentRepair {
                    Permits& finished);
   Task<Status> writeWindow(const ChecksumTable& table, uint64_t first, BlockMask wanted);
   Task<Result<BlockMask>> keptBlocks(const ChecksumTable& table, uint64_t first, BlockMask wanted);
-  Task<Result<BlockMask>> provenTableBlocks(const ChecksumTable& table, BlockRange blocks);
   Task<Status> writeTable(const ChecksumTable& table);
   Task<Status> write(uint64_t block, std::span<const std::byte> data, const uint64_t* checksums);
   Task<bool> hasSpace(uint64_t inFlightBytes);

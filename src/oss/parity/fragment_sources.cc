@@ -12,6 +12,13 @@
 
 namespace trainfs::oss {
 
+namespace {
+
+// For each segment. Each costs a read of one block from all fragments.
+constexpr size_t kFailedAppealsMax = 16;
+
+}  // namespace
+
 FragmentSources::FragmentSources(GroupMember& member, ChainEpoch& epoch, ObjectId fragment)
     : member_(member),
       epoch_(epoch),
@@ -227,9 +234,53 @@ Task<ChecksumTable> FragmentSources::tableOf(const Holders& all, BlockRange segm
       if (const std::byte* block = fetched[i].at(at / kBlockBytes))
         std::memcpy(&memory[at], block, std::min(kBlockBytes, bytes - at));
   }
-  if (ChecksumTable::areUnanimous(tables)) co_return std::move(tables.front());
+  // A rebuild may have copied a corrupt table, so the members that store one always check it.
+  const bool checksOwn = epoch_.fragment >= code_.data && epoch_.serves();
+  const bool areUnanimous = ChecksumTable::areUnanimous(tables);
+  if (areUnanimous && !checksOwn) co_return std::move(tables.front());
   co_await addStoredChecksums(all, stored);
-  co_return ChecksumTable::merge(tables, std::move(stored));
+  ChecksumTable merged = areUnanimous ? tables.front() : ChecksumTable::merge(tables, stored);
+  co_await appeal(stored, merged);
+  co_return std::move(merged);
+}
+
+// A checksum that a data fragment stores overrules the tables if the parity confirms it.
+Task<> FragmentSources::appeal(const ChecksumTable& stored, ChecksumTable& merged) {
+  size_t failed = 0;
+  for (uint64_t block = merged.blocks().first; block < merged.blocks().end; ++block) {
+    for (uint32_t i = 0; i < code_.data && failed < kFailedAppealsMax && !epoch_.ended; ++i) {
+      const uint64_t checksum = stored.at(block)[i];
+      if (checksum == kUnknownChecksum || !merged.contradicts(i, block, checksum)) continue;
+      if (co_await parityConfirms(merged, i, block, checksum))
+        merged.overrule(i, block, checksum);
+      else
+        ++failed;
+      co_await pace();
+    }
+  }
+}
+
+Task<bool> FragmentSources::parityConfirms(const ChecksumTable& table, uint32_t fragment,
+                                           uint64_t block, uint64_t checksum) {
+  Holders others = holders_;
+  std::erase_if(others, [fragment](const Holder& holder) { return holder.fragment == fragment; });
+  if (others.size() < code_.data) co_return false;
+  const auto fetched = co_await fetch(others, block, 1);
+  std::array<const std::byte*, kFragmentsMax> have{};
+  for (size_t i = 0; i < others.size(); ++i) {
+    const std::byte* found = fetched[i].at(0);
+    // Parity that was never written would confirm any hole in an otherwise empty row.
+    if (found != nullptr &&
+        (others[i].fragment < code_.data || parity::contentChecksum(found) != kNoDataChecksum))
+      have.at(others[i].fragment) = found;
+  }
+  std::vector<uint64_t> checksums(table.at(block).begin(), table.at(block).end());
+  checksums[fragment] = checksum;
+  std::vector<std::byte> decoded(kBlockBytes);
+  std::array<std::byte*, kFragmentsMax> wanted{};
+  wanted.at(fragment) = decoded.data();
+  co_return recovery_.recover(std::span(have).first(code_.fragments()), checksums,
+                              std::span(wanted).first(code_.fragments()));
 }
 
 // ---- blocks ----
@@ -254,21 +305,19 @@ Task<BlockMask> FragmentSources::copy(Holders same, const ChecksumTable& table, 
   co_return copied;
 }
 
-bool FragmentSources::decodeBlock(const Fetched& fetched, const ChecksumTable& table,
-                                  uint64_t first, uint64_t index, std::byte* block) {
+// It takes no hole of the table on trust, because a lost write leaves zeros there too.
+bool FragmentSources::decodeBlock(const Fetched& fetched, std::span<const uint64_t> checksums,
+                                  uint64_t index, std::byte* block) {
   std::array<const std::byte*, kFragmentsMax> have{};
   std::array<std::byte*, kFragmentsMax> wanted{};
   for (uint32_t i = 0; i < code_.fragments(); ++i) {
     if (i == epoch_.fragment)
       wanted.at(i) = block;
-    else if (i < code_.data && table.isHole(i, first + index) &&
-             !table.isUnconfirmed(i, first + index))
-      have.at(i) = parity::blockOfZeros().data();
     else
       for (const FetchedBlocks& blocks : fetched.at(i))
         if (have.at(i) == nullptr) have.at(i) = blocks.at(index);
   }
-  return recovery_.recover(std::span(have).first(code_.fragments()), table.at(first + index),
+  return recovery_.recover(std::span(have).first(code_.fragments()), checksums,
                            std::span(wanted).first(code_.fragments()));
 }
 
@@ -284,7 +333,8 @@ Task<BlockMask> FragmentSources::decodeWith(const Holders& holders, Fetched& fet
   for (size_t i = 0; i < holders.size(); ++i)
     fetched.at(holders[i].fragment).push_back(std::move(blocks[i]));
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
-    if (hasBlock(wanted, i) && decodeBlock(fetched, table, first, i, &window[i * kBlockBytes]))
+    if (hasBlock(wanted, i) &&
+        decodeBlock(fetched, table.at(first + i), i, &window[i * kBlockBytes]))
       got |= 1U << i;
   co_return got;
 }

@@ -47,6 +47,10 @@ class FragmentSources {
   // Likewise, but only by decoding with this table. A copy of parity would be unchecked.
   Task<BlockMask> decode(const ChecksumTable& table, uint64_t first, BlockMask wanted,
                          std::span<std::byte> window, bool withFormer = true);
+  // Whether the other fragments decode to a block with this checksum, whatever the table says about
+  // that block of the data fragment.
+  Task<bool> parityConfirms(const ChecksumTable& table, uint32_t fragment, uint64_t block,
+                            uint64_t checksum);
   // Waits for as long as the rebuild rate demands, here and at the sources.
   Task<> pace();
 
@@ -75,12 +79,13 @@ class FragmentSources {
   uint32_t chooseShape(const std::vector<Witness>& witnesses);
   Task<> addStoredChecksums(Holders holders, ChecksumTable& stored);
   Task<ChecksumTable> tableOf(const Holders& all, BlockRange segment);
+  Task<> appeal(const ChecksumTable& stored, ChecksumTable& merged);
   Task<BlockMask> decodeWith(const Holders& holders, Fetched& fetched, const ChecksumTable& table,
                              uint64_t first, BlockMask wanted, std::span<std::byte> window);
   Task<BlockMask> copy(Holders same, const ChecksumTable& table, uint64_t first, BlockMask wanted,
                        std::span<std::byte> window);
-  bool decodeBlock(const Fetched& fetched, const ChecksumTable& table, uint64_t first,
-                   uint64_t index, std::byte* block);
+  bool decodeBlock(const Fetched& fetched, std::span<const uint64_t> checksums, uint64_t index,
+                   std::byte* block);
 
   GroupMember& member_;
   ChainEpoch& epoch_;

@@ -4,6 +4,8 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <cerrno>
 #include <cstdint>
+#include <cstring>
+#include <filesystem>
 #include <vector>
 
 #include "group_fixture.h"
@@ -13,7 +15,7 @@ namespace trainfs::oss::groups_test {
 
 namespace {
 
-constexpr uint64_t kTableBlock = 16;
+constexpr uint64_t kTableBlock = 16, kWrongChecksum = 77;
 
 ChecksumTable tableOf(const std::vector<uint64_t>& words) {
   ChecksumTable table(kGroupCode, {.first = 0, .end = 1});
@@ -21,18 +23,20 @@ ChecksumTable tableOf(const std::vector<uint64_t>& words) {
   return table;
 }
 
-// Fragment 4 gets a table that matches its stored checksum, but is wrong about that block of
-// fragment 0. Fragment 5 has the right table, and is left without its seal.
+// Makes the table of an unsealed parity fragment wrong about that block of fragment 0. It still
+// matches its stored checksum.
+void writeWrongTable(GroupFixture& f, uint32_t i, uint64_t checksum, uint64_t block = 0) {
+  Bytes wrong = f.fragments[i];
+  std::memcpy(&wrong[FragmentShape::ofObject(kGroupCode, 1).tableOffset(block)], &checksum,
+              sizeof checksum);
+  REQUIRE(f.write(i, wrong) == 0);
+}
+
+// Only fragment 4 offers a table, and it is wrong. Fragment 5 has the right one, but no seal.
 void sealWrongTable(GroupFixture& f, uint64_t block = 0) {
+  writeWrongTable(f, 4, kWrongChecksum, block);
   f.sealAll();
-  flipByte(f.pathOf(4),
-           static_cast<off_t>(FragmentShape::ofObject(kGroupCode, 1).tableOffset(block)));
-  f.corruptRecord(4);
   f.loseSeal(5, /*isOpenAgain=*/false);
-  f.loseChecksums(3);  // so the data fragments cannot replace it
-  (void)f.repair(4);
-  REQUIRE_FALSE(f.hasRightFile(4));
-  REQUIRE(f.repair(3).ok());
 }
 
 void checkHeals(GroupFixture& f) {
@@ -66,9 +70,6 @@ TEST_CASE("a checksum from a single table is unconfirmed", "[oss][parity]") {
   const auto rival = merged.rival(0, tableOf({kUnknownChecksum, 2, 3, 5}).words());
   CHECK((rival && std::ranges::equal(rival->words(), tableOf({1, 2, 3, 5}).words())));
   CHECK_FALSE(merged.rival(0, tableOf({1, 7, 3, 5}).words()));
-  const auto sparse =
-      ChecksumTable::merge(std::vector{tableOf({1, 0, 0, 0})}, tableOf({9, 0, 0, 0}));
-  CHECK_FALSE(sparse.rival(0, tableOf({0, 0, 0, 0}).words()));
 }
 
 TEST_CASE("a block decides between tables that tie, unless it is zeros", "[oss][parity]") {
@@ -86,7 +87,7 @@ TEST_CASE("a rebuild replaces a table only if its own checksum is no proof", "[o
   f.corruptRecord(4);
   SECTION("the wrong table has got a new checksum") {
     f.loseSeal(5, /*isOpenAgain=*/false);
-    f.loseChecksums(3);  // so the data fragments cannot replace it
+    f.loseChecksums(0);  // so the data fragments cannot replace it
     (void)f.repair(4);
     REQUIRE_FALSE(f.hasRightFile(4));
     (void)f.repair(5);
@@ -101,7 +102,7 @@ TEST_CASE("a rebuild replaces a table only if its own checksum is no proof", "[o
     CHECK(f.repair(4).ok());
     REQUIRE(f.hasRightFile(4));
   }
-  for (const uint32_t i : {3, 4, 0}) {
+  for (const uint32_t i : {0, 4}) {
     CHECK(f.repair(i).ok());
     CHECK(f.compare(i).ok());
   }
@@ -111,6 +112,7 @@ TEST_CASE("a rebuild replaces a table only if its own checksum is no proof", "[o
 TEST_CASE("a block that a wrong table has failed returns with a right table", "[oss][parity]") {
   GroupFixture f;
   sealWrongTable(f);
+  f.corrupt(1, 0);  // so the parity cannot decide
   SECTION("after a scrub") {
     CHECK(f.compare(0).errnoOrZero() == EIO);
   }
@@ -132,6 +134,7 @@ TEST_CASE("a block that a wrong table has failed returns with a right table", "[
 TEST_CASE("the bytes of a failed block decide between tables without a decoding", "[oss][parity]") {
   GroupFixture f;
   sealWrongTable(f);
+  f.corrupt(1, 0);
   REQUIRE(f.compare(0).errnoOrZero() == EIO);
   (void)f.repair(5);
   f.setState({1, 2}, MemberState::kOffline);
@@ -165,17 +168,53 @@ TEST_CASE("a single table does not replace a hole in another", "[oss][parity]") 
   checkHeals(f);
 }
 
-TEST_CASE("a decoding does not take a hole from a single table on trust", "[oss][parity]") {
+TEST_CASE("a false hole in the tables zeroes no block", "[oss][parity]") {
   GroupFixture f;
-  Bytes wrong = f.fragments[4];
-  std::fill_n(&wrong[kTableBlock * kBlockBytes], sizeof(uint64_t), std::byte{0});
-  REQUIRE(f.write(4, wrong) == 0);
+  writeWrongTable(f, 4, kNoDataChecksum);
+  const bool isInBoth = GENERATE(false, true), canDecode = GENERATE(false, true);
+  CAPTURE(isInBoth, canDecode);
+  if (isInBoth) writeWrongTable(f, 5, kNoDataChecksum);
   f.sealAll();
-  f.corruptRecord(0);
-  f.corruptRecord(5);
-  (void)f.repair(5);
-  CHECK(f.hasRightFile(5));
+  if (!canDecode)
+    for (const uint32_t i : {1, 2}) f.corrupt(i, 0);
+  for (const uint32_t i : {0, 4, 5}) f.corruptRecord(i);
+  for (const uint32_t i : {4, 5, 0, 4, 5, 0}) {
+    (void)f.repair(i);
+    (void)f.compare(i);
+  }
+  CHECK(f.hasRightFile(0));
+  if (!canDecode)
+    for (const uint32_t i : {1, 2}) f.corrupt(i, 0);  // as they were
   checkHeals(f);
+}
+
+TEST_CASE("the parity and a data block together overrule all tables", "[oss][parity]") {
+  GroupFixture f;
+  const uint64_t checksum = GENERATE(as<uint64_t>{}, kWrongChecksum, kNoDataChecksum);
+  for (const uint32_t i : {4, 5}) writeWrongTable(f, i, checksum);
+  f.sealAll();
+  CHECK(f.compare(0).ok());
+  CHECK(f.readsRight(0, 0));
+  checkHeals(f);
+}
+
+TEST_CASE("wrong data blocks do not outvote equal tables", "[oss][parity]") {
+  GroupFixture f;
+  for (const uint32_t i : {0, 1, 2}) REQUIRE(f.write(i, Bytes(kBlockBytes, std::byte{1})) == 0);
+  f.sealAll();
+  for (const uint32_t i : {4, 5, 0}) (void)f.compare(i);
+  CHECK(f.hasRightFile(4));
+  CHECK(f.hasRightFile(5));
+  CHECK(f.readBlock(0, 0).errnoOrZero() == EIO);
+}
+
+TEST_CASE("a short data fragment keeps the blocks that nothing else can give", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  std::filesystem::resize_file(f.pathOf(0), (4 * kBlockBytes) + 1);
+  for (const uint32_t i : {1, 2}) f.corrupt(i, 0);
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
 }
 
 TEST_CASE("a stored checksum confirms the table that repairs its block", "[oss][parity]") {

@@ -307,14 +307,15 @@ TEST_CASE("a corrupt record costs no block of its fragment", "[oss][parity]") {
   CHECK(f.readsRight(1, 1));
 }
 
-TEST_CASE("a rebuild keeps the bytes that no table can confirm", "[oss][parity]") {
+TEST_CASE("a rebuild keeps the bytes that nothing can confirm", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();
   f.corrupt(4, 16);  // the table
   f.destroy(5);
   f.corruptRecord(0);
   CHECK(f.repair(0).errnoOrZero() == EIO);
-  CHECK_FALSE(f.readsRight(0, 0));
+  CHECK(f.readBlock(0, 0).ok());                  // the parity has confirmed it
+  CHECK(f.readBlock(0, 9).errnoOrZero() == EIO);  // a hole in all fragments
   CHECK(f.hasRightFile(0));
   f.corrupt(4, 16);  // as it was
   CHECK(f.repair(0).ok());

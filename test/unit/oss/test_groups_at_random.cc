@@ -86,6 +86,8 @@ class GroupSchedule {
     const uint64_t block = blocks[random_.between(0, blocks.size() - 1)];
     switch (random_.between(0, 8)) {
       case 0:
+        if (block == 16) return damageChecksum(i);
+        [[fallthrough]];
       case 1:
         return f_.corrupt(note("flip block " + std::to_string(block) + " of", i), block);
       case 2:
@@ -110,9 +112,20 @@ class GroupSchedule {
   }
 
   void zero(uint32_t i, uint64_t block) {
-    const std::string zeros(blockOf(f_.fragments[i], block).size(), '\0');
+    overwrite(i, block * kBlockBytes, std::string(blockOf(f_.fragments[i], block).size(), '\0'));
+  }
+
+  // A false hole in the table, or false data.
+  void damageChecksum(uint32_t i) {
+    const uint64_t block = random_.chance(50) ? 1 : 9;
+    note("swap hole and data in the table, at block " + std::to_string(block) + " of", i);
+    overwrite(i, FragmentShape::ofObject(kGroupCode, 1).tableOffset(block),
+              std::string(sizeof(uint64_t), static_cast<char>(block == 1 ? 0 : i)));
+  }
+
+  void overwrite(uint32_t i, uint64_t offsetBytes, const std::string& bytes) {
     std::fstream file(f_.pathOf(i), std::ios::in | std::ios::out | std::ios::binary);
-    REQUIRE(file.seekp(static_cast<std::streamoff>(block * kBlockBytes)) << zeros);
+    REQUIRE(file.seekp(static_cast<std::streamoff>(offsetBytes)) << bytes);
   }
 
   void takeDown(uint32_t i) {
