@@ -151,9 +151,10 @@ def _replace_file(file: Path, data: bytes) -> None:
 def without_paths(text: str, places: Mapping[Path, str]) -> str:
     """`places` has replacements for known directories. No pattern could find the end of one with a space."""
     text = URL.sub("<url>", "".join(each if each.isprintable() else " " for each in text))
-    text = re.sub(rf"{re.escape(WORK_PREFIX)}\w+", "$WORK", text)
     for place in sorted(places.keys() - {Path("/")}, key=lambda each: -len(str(each))):
         text = re.sub(rf"(?<![\w.>]){re.escape(str(place))}(?![\w-])", places[place], text)
+    # A known directory can be inside a script's.
+    text = re.sub(rf"{re.escape(WORK_PREFIX)}\w+", "$WORK", text)
     text = ABSOLUTE_PATH.sub(lambda path: path[0] if SAME_ON_EVERY_MACHINE.fullmatch(path[0]) else "<path>", text)
     return re.sub(rf"<path>/{PATH_CHARACTER}*", "<path>", text)
 
