@@ -75,9 +75,11 @@ Task<Status> FragmentRepair::prepareFile() {
   if (bytes && *bytes != lengthBytes() && (isShort || fileBytes() == lengthBytes())) {
     status = co_await store.dropRecord(fragment_);
     if (!status) co_return localFailure(status.error());
-    // If that fails, the file is discarded below.
-    if (isShort) (void)co_await store.resize(fragment_, lengthBytes(), Admission(epoch_.ended));
+    if (isShort) status = co_await store.resize(fragment_, lengthBytes(), Admission(epoch_.ended));
     if (auto stopped = mayContinue(); !stopped) co_return stopped;
+    // Only EIO says that the file is bad. After other errors, the next attempt needs its blocks.
+    if (!status && status.error() != Errno(EIO)) co_return localFailure(status.error());
+    status = Done{};
     bytes = co_await usableBytes();
   }
   if (!bytes) co_return bytes.error();

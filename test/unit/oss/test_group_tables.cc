@@ -1,8 +1,11 @@
 // What the members of a parity group do when their tables of checksums disagree.
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <cerrno>
+#include <csignal>
 #include <cstdint>
 #include <cstring>
 #include <filesystem>
@@ -31,6 +34,26 @@ void writeWrongTable(GroupFixture& f, uint32_t i, uint64_t checksum, uint64_t bl
               sizeof checksum);
   REQUIRE(f.write(i, wrong) == 0);
 }
+
+// While it exists, this process cannot make a file longer than that.
+class FileSizeLimit {
+ public:
+  explicit FileSizeLimit(rlim_t bytes) : handler_(std::signal(SIGXFSZ, SIG_IGN)) {
+    REQUIRE(getrlimit(RLIMIT_FSIZE, &before_) == 0);
+    const rlimit limit{.rlim_cur = bytes, .rlim_max = before_.rlim_max};
+    REQUIRE(setrlimit(RLIMIT_FSIZE, &limit) == 0);
+  }
+  FileSizeLimit(const FileSizeLimit&) = delete;
+  FileSizeLimit& operator=(const FileSizeLimit&) = delete;
+  ~FileSizeLimit() {
+    setrlimit(RLIMIT_FSIZE, &before_);
+    (void)std::signal(SIGXFSZ, handler_);
+  }
+
+ private:
+  sighandler_t handler_;
+  rlimit before_{};
+};
 
 // Only fragment 4 offers a table, and it is wrong. Fragment 5 has the right one, but no seal.
 void sealWrongTable(GroupFixture& f, uint64_t block = 0) {
@@ -213,6 +236,22 @@ TEST_CASE("a short data fragment keeps the blocks that nothing else can give", "
   f.sealAll();
   std::filesystem::resize_file(f.pathOf(0), (4 * kBlockBytes) + 1);
   for (const uint32_t i : {1, 2}) f.corrupt(i, 0);
+  CHECK(f.repair(0).ok());
+  CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("a short data fragment stays while it cannot be extended", "[oss][parity]") {
+  GroupFixture f;
+  f.sealAll();
+  std::filesystem::resize_file(f.pathOf(0), (4 * kBlockBytes) + 1);
+  for (const uint32_t i : {1, 2}) f.corrupt(i, 0);
+  const Bytes before = f.fileOf(0);
+  {
+    const FileSizeLimit limit(f.fragments[0].size() - 1);
+    CHECK(f.repair(0).errnoOrZero() == EROFS);
+  }
+  const bool isUnchanged = f.fileOf(0) == before;
+  CHECK(isUnchanged);
   CHECK(f.repair(0).ok());
   CHECK(f.readsRight(0, 0));
 }
