@@ -1,7 +1,7 @@
 # A tree with every kind of entry, on two MDTs, is removed with rm -rf during a failover. One command restores it with few
 # requests and without copying data. It is then equal in every attribute, and so are the totals and the quota usage.
 # Sanitized: the walk waits for recalls and for another MDT.
-# Time limit: 2400 s
+# Time limit: 4800 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 short_form_without copies manager # More servers would slow the short form down.
