@@ -178,11 +178,19 @@ def random_step(chance, directory, model):
             assert file.read() == model.pop(name), path
 
 
+def wait_until_equal(one, other):
+    deadline = time.monotonic() + HANG_SECONDS
+    while status(one) != status(other):
+        assert time.monotonic() < deadline, (one, status(one), status(other))
+        time.sleep(0.01)
+
+
 def bursts(a, b, seconds, seed, crashes=0):
     """Long runs of random operations on one mount, each followed by a look from the other.
 
     Tests that alternate between the mounts at every step hardly ever get a hold.
-    A crash of the MDS can lose the release of a written file. The MDS then advances that file's ctime.
+    A crash of the MDS can lose the release of a written file. The MDS then recovers that file, which changes
+    its times, and recalls it in the background.
     """
     crashes = int(crashes)
     chance = random.Random(seed)
@@ -198,9 +206,10 @@ def bursts(a, b, seconds, seed, crashes=0):
         seen = {file: status(here / file) for file in [".", *model]}
         for file in chance.sample(list(seen), len(seen)):
             found = status(there / file)
-            if crashes and file != "." and found[:-1] == seen[file][:-1] and found[-1] > seen[file][-1]:
+            if crashes and file != "." and found[:-2] == seen[file][:-2] and found[-1] != seen[file][-1]:
                 crashes -= 1
-                seen[file] = status(here / file)
+                wait_until_equal(here / file, there / file)
+                continue
             assert found == seen[file], (there / file, found, seen[file])
         assert {file.name: file.read_bytes() for file in there.iterdir()} == model, there
 

@@ -261,12 +261,13 @@ TEST_CASE("a hold has a limited number of grants, and none under a quota limit")
   Cluster cluster;
   for (size_t i = 0; i < kGrantsPerHoldMax; ++i) REQUIRE(cluster.hold(cluster.a, 1) == 0);
   CHECK(cluster.hold(cluster.a, 1) == EAGAIN);
-  REQUIRE(cluster.batch({createOf(cluster.number(0), "f")}) == 0);
+  const InodeId file = cluster.number(0);
+  REQUIRE(cluster.batch({createOf(file, "f")}) == 0);
   CHECK(cluster.hold(cluster.a, 1) == 0);
 
   cluster.change(
       [](Txn& txn) { setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = 1}}, {}); });
-  cluster.a.resume({});
+  cluster.a.resume({{file, true}});
   CHECK(cluster.hold(cluster.a, 1) == EDQUOT);
   // The caller of this create has had its reply.
   CHECK(cluster.batch({createOf(cluster.number(0), "g")}) == 0);

@@ -371,6 +371,48 @@ TEST_CASE("after a restart the first change goes on as soon as all have reclaime
         Recalls{{Kept::kNames, kRootInode, "f"}, kRootTimes, {Kept::kData, t.file}});
 }
 
+TEST_CASE("a file whose release was lost in a restart is recalled once by its size recovery") {
+  TwoClients t;
+  REQUIRE(t.b.openFile(t.file, true) == 0);
+  t.b.release(t.file);
+  REQUIRE(t.leaseOf(t.a) != 0);
+  const auto writers = [&] { return writersOf(*t.fixture.store.snapshot(), t.file); };
+  t.fixture.restart();
+  REQUIRE(writers() == std::vector<SessionId>{{t.b.id}});
+  SECTION("the first leader recalls it") {}
+  SECTION("that leader ends before its recall") {
+    t.b.resume({});
+    t.fixture.restart();
+    REQUIRE(writers() == std::vector{kMdsItself});
+  }
+  for (auto* client : {&t.a, &t.b}) {
+    client->notes->recalls.clear();
+    client->reclaim = Reclaim{.delegations = {{kRootInode, t.file}}};
+    client->resume({});
+  }
+  t.fixture.settle();
+  const Recalls once{{Kept::kData, t.file}};
+  CHECK(t.a.notes->recalls == once);
+  CHECK(t.b.notes->recalls == once);
+
+  REQUIRE(t.ost.registerOst() == 0);
+  t.pass(2);
+  t.fixture.until([&] { return writers().empty(); });
+  CHECK(t.a.notes->recalls == once);
+  CHECK(t.leaseOf(t.a) != 0);
+}
+
+TEST_CASE("the size recovery of a file that its dead writer had open waits for no other client") {
+  TwoClients t;
+  REQUIRE(t.b.openFile(t.file, true) == 0);
+  t.a.list();
+  t.a.notes->recalls.clear();
+  t.b.disconnect();
+  t.pass(65, &t.b);
+  t.fixture.until([&] { return writersOf(*t.fixture.store.snapshot(), t.file).empty(); });
+  CHECK(t.a.notes->recalls.empty());
+}
+
 TEST_CASE("after a restart nobody waits for a client whose term was over before") {
   TwoClients t;
   t.pass(13, &t.a);

@@ -270,7 +270,7 @@ kj::Promise<void> SessionService::reconcileNow(std::shared_ptr<Session> session)
   for (auto inode : dropped) changes.push_back(ReleaseOp{inode});
 
   // Files it wrote and lost without a report: their sizes are open.
-  co_await parts_.recovery.takeOver(std::move(written));
+  co_await parts_.recovery.takeOver(*session, std::move(written));
   co_await parts_.commands.runAll(std::move(changes), session->id);
   if (!dropped.empty()) parts_.reaper.kick();
 }
@@ -386,7 +386,7 @@ kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session, bool 
   // A batch in the log may create files that already have data, and the recovery needs their write
   // marks. A synchronous create or open needs no barrier: its client writes only after the reply.
   if (session->batchesInLog != 0) co_await parts_.commands.barrier();
-  co_await parts_.recovery.takeOver(session->id);
+  co_await parts_.recovery.takeOver(*session);
   auto ended = co_await parts_.commands.run(EndSessionOp{session->id});
   parts_.locks.drop(session->id);
   parts_.leases.drop(session->id);

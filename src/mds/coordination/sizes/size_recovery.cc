@@ -3,35 +3,42 @@
 #include <algorithm>
 #include <utility>
 
+#include "mds/coordination/leases/outdated.h"
 #include "mds/state/namespace/namespace.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
 
-SizeRecovery::SizeRecovery(Store& store, OwnCommands& commands, Glimpse& glimpse,
-                           Truncations& truncations, kj::Timer& timer, const ServerOptions& options)
+SizeRecovery::SizeRecovery(Store& store, OwnCommands& commands, LeaseService& leases,
+                           Glimpse& glimpse, Truncations& truncations, kj::Timer& timer,
+                           const ServerOptions& options)
     : store_(store),
       commands_(commands),
+      leases_(leases),
       glimpse_(glimpse),
       truncations_(truncations),
       timer_(timer),
       retryDelay_(options.retryDelay) {}
 
-kj::Promise<void> SizeRecovery::takeOver(SessionId session) {
-  return takeOver(writtenBy(*store_.snapshot(), session));
+kj::Promise<void> SizeRecovery::takeOver(const Session& writer) {
+  return takeOver(writer, writtenBy(*store_.snapshot(), writer.id));
 }
 
-kj::Promise<void> SizeRecovery::takeOver(std::vector<InodeId> files) {
+kj::Promise<void> SizeRecovery::takeOver(const Session& writer, std::vector<InodeId> files) {
   if (files.empty()) co_return;
   std::vector<Operation> marks;
   for (auto inode : files) {
     if (auto found = attempts_.find(inode); found != attempts_.end()) found->second.noteLostWriter();
+    if (!writer.opens.contains(inode)) mayBeCached_.insert(inode);
     // The objects' times need not show that the data has changed, and disk caches must see it.
     marks.push_back(SetAttrOp{.inode = inode});
     marks.push_back(OpenWriteOp{inode});
   }
   co_await commands_.runAll(std::move(marks));
+  for (auto inode : files)
+    if (!related(*store_.snapshot(), Relation::kWriter, kMdsItself, inode))
+      mayBeCached_.erase(inode);
   kick();  // only now: run() may have looked before the marks were there
 }
 
@@ -49,6 +56,7 @@ kj::Promise<void> SizeRecovery::run() {
   for (size_t logged = 0;;) {
     auto files = writtenBy(*store_.snapshot(), kMdsItself);
     pending_ = !files.empty();
+    if (!std::exchange(hasInherited_, true)) mayBeCached_.insert(files.begin(), files.end());
     if (std::exchange(logged, files.size()) != files.size() && pending_)
       spdlog::info("recovering the sizes of {} files from the OSTs", files.size());
     if (files.empty()) {
@@ -66,8 +74,15 @@ kj::Promise<void> SizeRecovery::run() {
   }
 }
 
+kj::Promise<void> SizeRecovery::recall(InodeId inode) {
+  LeaseService::Claim claim(leases_, kMdsItself);
+  const auto outdated = [&] { return outdatedByWriting(*store_.snapshot(), inode); };
+  while (!claim.covers(outdated())) co_await leases_.recall(claim);
+}
+
 // False: an OST is away, or the file is being truncated; try again later.
 kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
+  if (mayBeCached_.erase(inode) != 0) co_await recall(inode);
   if (truncations_.has(inode)) co_return false;
   auto node = loadNode(*store_.snapshot(), inode);
   if (node) {

@@ -48,11 +48,12 @@ MutationServices::MutationServices(Leadership& leader, OstTable& osts)
     : choices(*leader.store.snapshot(), osts, leader.options.wallClock),
       commands(leader.log, choices, leader.timer, leader.options, leader.tasks()) {}
 
-UpkeepServices::UpkeepServices(Leadership& leader, OstTable& osts, MutationServices& mutations)
+UpkeepServices::UpkeepServices(Leadership& leader, OstTable& osts, LeaseService& leases,
+                               MutationServices& mutations)
     : glimpse(osts, leader.timer, leader.options),
       truncations(leader.store, leader.log, mutations.choices, osts, leader.timer, leader.options,
                   leader.tasks()),
-      recovery(leader.store, mutations.commands, glimpse, truncations, leader.timer,
+      recovery(leader.store, mutations.commands, leases, glimpse, truncations, leader.timer,
                leader.options),
       reaper(leader.store, mutations.commands, osts, mutations.choices.clock(), leader.timer,
              leader.options),
@@ -102,7 +103,7 @@ Core::Core(const Parts& parts, ServerOptions options)
       osts(*leader.store.snapshot(), leader.timer, leader.options),
       clients(leader, osts),
       mutations(leader, osts),
-      upkeep(leader, osts, mutations),
+      upkeep(leader, osts, clients.leases, mutations),
       cluster(leader, osts, clients.sessions, mutations.commands, parts.network, parts.servers),
       crossMdt(leader, clients, mutations, upkeep.reaper, cluster.mdts, parts.network),
       service({leader.store, mutations.commands, osts, clients.sessions, mutations.names,

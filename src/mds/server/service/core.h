@@ -69,7 +69,8 @@ struct MutationServices {
 
 // Work that follows mutations: sizes and objects on the OSTs, and records that have expired.
 struct UpkeepServices {
-  UpkeepServices(Leadership& leader, OstTable& osts, MutationServices& mutations);
+  UpkeepServices(Leadership& leader, OstTable& osts, LeaseService& leases,
+                 MutationServices& mutations);
 
   Glimpse glimpse;
   Truncations truncations;
