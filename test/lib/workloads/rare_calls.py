@@ -17,6 +17,8 @@ import stat
 import struct
 import sys
 
+from raw import until
+
 libc = ctypes.CDLL(None, use_errno=True)
 LARGEST = (1 << 63) - 1
 AT_FDCWD = -100
@@ -211,7 +213,20 @@ def handles():
     assert os.read(fd, 20) == b"by handle"
     os.close(fd)
     os.unlink("elsewhere")
-    assert libc.open_by_handle_at(top, handle, os.O_RDONLY) == -1 and ctypes.get_errno() == errno.ESTALE
+
+    def is_stale():
+        """The client can still have the file open: the kernel sends the release after close(2) has returned, and the
+        client keeps what a thread looks up after an ESTALE open for some seconds."""
+        orphan = libc.open_by_handle_at(top, handle, os.O_RDONLY)
+        if orphan < 0:
+            assert ctypes.get_errno() == errno.ESTALE, os.strerror(ctypes.get_errno())
+            return True
+        found = os.fstat(orphan).st_nlink, os.read(orphan, 20)
+        os.close(orphan)
+        assert found == (0, b"by handle"), found
+        return False
+
+    until(is_stale, 60, "the handle of a removed file is stale")
     os.close(top)
 
 
