@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <future>
 #include <memory>
 #include <string>
@@ -25,29 +26,54 @@ bool logDropped(FuseMount& mount) {
   return !lines.empty();
 }
 
-}  // namespace
-
-bool sendLastChanges(FuseMount& mount, const WaitForForce& waitForForce) {
+// False: it was forced to give up.
+bool pollUnlessForced(const std::function<bool()>& isDone, const WaitForForce& waitForForce) {
   using namespace std::chrono_literals;
   using Clock = std::chrono::steady_clock;
-  Client& client = mount.client();
-  suspendQueueing(client);
-  std::weak_ptr<void> sending;
   auto nextWarning = Clock::now() + 2s;
-  for (auto pause = 1ms; hasUnsent(client); pause = std::min(2 * pause, 100ms)) {
-    // A write that has waited for a buffer can take one after the flush.
-    if (sending.expired()) {
-      const auto token = std::make_shared<int>();
-      sending = token;
-      sendUnsent(client, [token] {});
-    }
-    if (waitForForce(pause)) return !logDropped(mount);
+  for (auto pause = 1ms; !isDone(); pause = std::min(2 * pause, 100ms)) {
+    if (waitForForce(pause)) return false;
     if (Clock::now() < nextWarning) continue;
     nextWarning = Clock::now() + 1min;
     spdlog::warn("waiting for the servers to take the last changes; 'kill -USR1 {}' drops them",
                  getpid());
   }
   return true;
+}
+
+}  // namespace
+
+bool collectDirtyPages(FuseMount& mount, const WaitForForce& waitForForce) {
+  enum class Step : uint8_t { kDue, kRunning, kDone };
+  const auto step = std::make_shared<std::atomic<Step>>(Step::kDue);
+  const auto isDone = [&mount, step] {
+    if (*step == Step::kDue) {
+      *step = Step::kRunning;
+      mount.invalidator().pages().writeBackMappings(
+          [step](bool isComplete) { *step = isComplete ? Step::kDone : Step::kDue; });
+    }
+    return *step == Step::kDone;
+  };
+  if (pollUnlessForced(isDone, waitForForce)) return true;
+  spdlog::error("dropped at unmount: {}", UnmountRequests::kDirtyPages);
+  return false;
+}
+
+bool sendLastChanges(FuseMount& mount, const WaitForForce& waitForForce) {
+  Client& client = mount.client();
+  suspendQueueing(client);
+  std::weak_ptr<void> sending;
+  const auto isDone = [&client, &sending] {
+    if (!hasUnsent(client)) return true;
+    // A write that has waited for a buffer can take one after the flush.
+    if (sending.expired()) {
+      const auto token = std::make_shared<int>();
+      sending = token;
+      sendUnsent(client, [token] {});
+    }
+    return false;
+  };
+  return pollUnlessForced(isDone, waitForForce) || !logDropped(mount);
 }
 
 bool logUnreportedLosses(Client& client) {

@@ -1,4 +1,4 @@
-// What a client process does once its mount is gone (docs/design/unmount.md). Main thread.
+// What a client process does when its mount ends (docs/design/unmount.md). Main thread.
 #pragma once
 
 #include <chrono>
@@ -11,6 +11,9 @@ namespace trainfs::client {
 // Waits for at most that long. True: the client has to give up.
 using WaitForForce = std::function<bool(std::chrono::milliseconds)>;
 
+// Call before aborting a mount that is in use, which discards the dirty pages of its mappings.
+// Returns when the client has them, or when it is forced to. False: it was, and has logged that.
+bool collectDirtyPages(FuseMount& mount, const WaitForForce& waitForForce);
 // Returns when the servers have all changes, or when it is forced to. False: it has dropped some,
 // and logged them.
 bool sendLastChanges(FuseMount& mount, const WaitForForce& waitForForce);

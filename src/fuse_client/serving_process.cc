@@ -15,7 +15,6 @@
 #include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/mount_attributes.h"
 #include "fuse_client/metrics.h"
-#include "fuse_client/mount_end.h"
 #include "fuse_client/mount_handover.h"
 #include "fuse_client/mount_takeover.h"
 #include "fuse_client/restart/restart_reply.h"
@@ -344,35 +343,41 @@ void ServingProcess::waitForEnd() {
   }
 }
 
-void ServingProcess::leaveKernel() {
+bool ServingProcess::leaveKernel(const WaitForForce& waitForForce) {
   fuse_->throttle().suspend(true);
   fuse_->moveJobs().stop();  // first, so that tfs closes its files and does not delay the unmount
+  bool hasAllPages = true;
   if (!waitFor({*ended_}, {})) {
     // A container's grace period may be over before the users of the mount have left.
     suspendQueueing(fuse_->client());
     sendUnsent(fuse_->client(), [] {});
+    fuse_->invalidator().pages().writeBackMappings([](bool) {});
     kernel_->detach(kDetachTimeout);
-    if (!waitFor({*ended_}, kUsersTimeout))
+    if (!waitFor({*ended_}, kUsersTimeout)) {
       spdlog::warn("{} is still in use; the processes that use it will get ENOTCONN",
                    options_.mountPoint);
+      hasAllPages = collectDirtyPages(*fuse_, waitForForce);
+    }
   }
   // The supervisor's descriptor would keep a connection alive that cannot be aborted.
   if (kernel_->abortFile() < 0 && kernel_->isConnected())
     supervisor_.channel.send(ChannelMessage::Type::kEnding);
   kernel_->stop();
+  return hasAllPages;
 }
 
 void ServingProcess::serve() {
   waitForEnd();
   bool isForced = fuse_->unmountRequests().isForced();
-  leaveKernel();
+  const WaitForForce waitForForce = [this, &isForced](std::chrono::milliseconds timeout) {
+    isForced = isForced || (waitFor({*signals_}, timeout) && takeSignal() == SIGUSR1);
+    return isForced;
+  };
+  bool finished = leaveKernel(waitForForce);
   metrics_.reset();
   Client& client = fuse_->client();
   if (auto* cache = client.diskCache()) cache->stop();  // the next mount may be waiting for it
-  bool finished = sendLastChanges(*fuse_, [&](std::chrono::milliseconds timeout) {
-    isForced = isForced || (waitFor({*signals_}, timeout) && takeSignal() == SIGUSR1);
-    return isForced;
-  });
+  finished &= sendLastChanges(*fuse_, waitForForce);
   finished &= !logUnreportedLosses(client);  // Their paths need the sessions.
   supervisor_.channel.send(ChannelMessage::Type::kEnding);
   finished &= endSessions(client, isForced ? kEndTimeout : kFinishTimeout);

@@ -11,6 +11,7 @@
 #include "fuse_client/kernel_mount.h"
 #include "fuse_client/mount/daemon.h"
 #include "fuse_client/mount/mount_control.h"
+#include "fuse_client/mount_end.h"
 #include "fuse_client/restart/supervisor.h"
 #include "trainfs/process/metrics.h"
 
@@ -45,7 +46,7 @@ class ServingProcess {
   void restartIfAsked();
   int takeSignal();
   void waitForEnd();
-  void leaveKernel();
+  bool leaveKernel(const WaitForForce& waitForForce);  // false: it has dropped dirty pages
 
   MountOptions options_;
   SupervisorLink supervisor_;

@@ -63,13 +63,21 @@ bool UnmountRequests::startDrain(std::function<void()> done) {
 
 void UnmountRequests::force(const RequestPtr& request, size_t size) {
   forcedUntil_ = Clock::now() + kForceLasts;
-  const auto reply = onlyOnce([this, request, size] {
-    describeUnsent(
-        client_, request->mount().toldDirectories().names(),
-        [request, size](const auto& lines) { request->xattr(joinChanges(lines), size); });
+  const auto hasAllPages = std::make_shared<std::atomic<bool>>(false);
+  const auto reply = onlyOnce([this, request, size, hasAllPages] {
+    describeUnsent(client_, request->mount().toldDirectories().names(),
+                   [request, size, lacksPages = !*hasAllPages](std::vector<std::string> lines) {
+                     if (lacksPages) lines.emplace_back(kDirtyPages);
+                     request->xattr(joinChanges(lines), size);
+                   });
   });
   client_.alarms().after(kForcedDrainTimeout, reply);
-  startDrain(reply);
+  startDrain([] {});  // The other changes must not wait for the pages.
+  request->mount().invalidator().pages().writeBackMappings(
+      [this, reply, hasAllPages](bool isComplete) {
+        *hasAllPages = isComplete;
+        startDrain(reply);
+      });
 }
 
 void UnmountRequests::answer(const RequestPtr& request, InodeId inode, std::string_view name,

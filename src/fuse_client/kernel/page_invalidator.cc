@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/base/waiter.h"
+
 namespace trainfs::client {
 
 namespace {
@@ -79,6 +81,25 @@ void PageInvalidator::invalidate(InodeId inode, FileRange range, Completion done
 
 void PageInvalidator::extend(InodeId inode, uint64_t sizeBytes, Completion done) {
   add({inode, {0, sizeBytes}, true, std::move(done)});
+}
+
+void PageInvalidator::writeBackMappings(std::function<void(bool)> done) {
+  std::vector<std::pair<InodeId, std::shared_ptr<PageUse>>> files;
+  open_.forEach([&files](OpenFiles& shard) {
+    const MutexLock lock(shard.mutex);
+    for (const auto& [inode, file] : shard.files) files.emplace_back(inode, file.use);
+  });
+  std::erase_if(files, [](const auto& file) { return !file.second->mayHaveDirtyPages(); });
+  const auto hasSkipped = [files] {
+    return std::ranges::any_of(
+        files, [](const auto& file) { return file.second->hasSkippedDirtyPages(); });
+  };
+  // An earlier invalidation that is blocked makes this one do nothing.
+  const Completion completion =
+      makeWaiter([hasSkipped, hadSkipped = hasSkipped(), done = std::move(done)] {
+        done(!hadSkipped && !hasSkipped());
+      });
+  for (const auto& file : files) invalidate(file.first, kAllPages, completion);
 }
 
 void PageInvalidator::add(Task task) {

@@ -47,6 +47,9 @@ class PageInvalidator {
 
   void invalidate(InodeId inode, FileRange range, Completion done);
   void extend(InodeId inode, uint64_t sizeBytes, Completion done);
+  // Makes the kernel pass the dirty pages of all mappings to the client, by invalidating their
+  // files. `done(false)`: it still has some, which wait for a server.
+  void writeBackMappings(std::function<void(bool)> done);
 
  private:
   using Clock = PageUse::Clock;

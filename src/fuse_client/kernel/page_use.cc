@@ -190,6 +190,11 @@ bool PageUse::endDetour(const Detour& detour) {
   return detour.forDirtyPages && std::exchange(owesInvalidation_, false);
 }
 
+bool PageUse::hasSkippedDirtyPages() {
+  const std::lock_guard lock(mutex_);
+  return dirtyDetours_ != 0;
+}
+
 bool PageUse::hasStuckDirtyPages(Clock::time_point now) const {
   return dirtiers_ != 0 && std::ranges::any_of(locks_, [now](const Lock& each) {
            return (each.kind == Kind::kWriteBack && now - each.since >= kWriteBackPatience) ||

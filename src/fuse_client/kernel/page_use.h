@@ -89,6 +89,8 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
   std::optional<Detour> detour(FileRange range, Clock::duration blocked, Clock::time_point now);
   // The invalidation for which there was a detour has returned. True: invalidate all pages again.
   bool endDetour(const Detour& detour);
+  // An invalidation is still blocked by dirty pages, although it has been reported as done.
+  bool hasSkippedDirtyPages();
 
  private:
   // These need the mutex.

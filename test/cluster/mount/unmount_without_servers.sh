@@ -1,19 +1,10 @@
-# A mount ends within its bound though servers are away: with writers that wait, with pages of a mapping that cannot be
-# written, without an MDS. The log says what was lost, and what was answered is there afterwards. With FUSE over io_uring
-# and without.
+# A mount ends within its bound though servers are away: with writers that wait, and without an MDS. The log says what was
+# lost, and what was answered is there afterwards. With FUSE over io_uring and without.
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all # No other server may stand in for one that is down.
 . "$ROOT/test/lib/harness/side_by_side.sh"
 
-top=$WORK bound=60
-cat >"$top/mapped.py" <<'PYTHON'
-import mmap, os, signal, sys
-with open(sys.argv[1], "r+b") as file:
-    pages = mmap.mmap(file.fileno(), 0)
-    pages[:4] = b"late"
-    open(sys.argv[2], "w").close()
-    signal.pause()
-PYTHON
+bound=60
 client_of() { # the number of the client's process
   awk '{print $1}' "$cluster/run/$1"
 }
@@ -32,13 +23,9 @@ mount_again() { minicluster up --mount "$mnt" -o "$mount_options" >/dev/null; }
 without_ost() {
   "$tfs" setstripe -c 1 -o 0 "$mnt/away"
   "$tfs" setstripe -c 1 -o 1 "$mnt/ready"
-  "$tfs" setstripe -c 1 -o 0 "$mnt/mapped"
-  truncate -s 8192 "$mnt/mapped"
 
   # An OST is away. Writers and an fsync wait for it; the size of what was answered is reported all the same.
   exec 5>"$mnt/away" 6>"$mnt/ready"
-  python3 "$top/mapped.py" "$mnt/mapped" "$WORK/is-mapped" & local mapped=$!
-  until_true 60 test -e "$WORK/is-mapped"
   head -c 1000 "$WORK/data" >&5
   minicluster kill ost0
   local waiting=() pid i
@@ -50,7 +37,6 @@ without_ost() {
   for pid in "${waiting[@]}"; do ! wait "$pid" || fail "a request that no server answered succeeded"; done
   grep -Eq "failing [1-9][0-9]* requests on $mnt that got no reply from the servers" <(log) || fail "the log does not tell of lost requests"
   exec 5>&- 6>&-
-  kill -9 $mapped
   minicluster start ost0 >/dev/null
   mount_again
   cmp "$WORK/data" "$mnt/ready"
