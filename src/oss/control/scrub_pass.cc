@@ -156,11 +156,15 @@ ScrubPass::Finding ScrubPass::verifyData(const ObjectId& object, uint64_t& nextB
         "file from a backup",
         ost_.name, objectIdHex(object));
   else
-    spdlog::error(
-        "{}: scrub: cannot verify or repair object {}: {}; check `tfs health`, then run "
-        "`tfs scrub start`",
-        ost_.name, objectIdHex(object), std::strerror(error));
+    logFailure(object, error);
   return Finding::kCorrupt;
+}
+
+void ScrubPass::logFailure(const ObjectId& object, int error) const {
+  spdlog::error(
+      "{}: scrub: cannot verify or repair object {}: {}; check `tfs health`, then run "
+      "`tfs scrub start`",
+      ost_.name, objectIdHex(object), std::strerror(error));
 }
 
 // Retries until the piece is verified, is beyond repair, or the time is up. So after a resignation,
@@ -189,6 +193,10 @@ ScrubPass::Finding ScrubPass::compareCopies(const ObjectId& object) {
         fragmentOf(object) ? callWithGroup(object, compare) : call(object, compare);
     if (!step.chain) return Finding::kFine;
     if (step.error == 0) stalled_.erase(*step.chain);
+    if (step.foundCorrupt && step.error != 0 && step.error != EIO) {
+      logFailure(object, step.error);
+      return Finding::kCorrupt;
+    }
     if (step.foundCorrupt && step.error != 0 && fragmentOf(object)) {
       spdlog::error(
           "{}: scrub: too few good fragments of the object of fragment {} exist; restore its file "

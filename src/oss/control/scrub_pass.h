@@ -48,6 +48,7 @@ class ScrubPass {
   ScrubStep verifyPiece(const ObjectId& object, uint64_t block);
   Finding compareCopies(const ObjectId& object);
 
+  void logFailure(const ObjectId& object, int error) const;
   void count(const ObjectId& object, Finding finding);
   void restoreMissingFragments(ChainId group, WorkerThread& worker);
 

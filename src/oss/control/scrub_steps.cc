@@ -87,9 +87,9 @@ struct ScrubRepair {
 };
 
 ScrubStep stepOfRepair(ChainId group, const Result<bool>& changed) {
-  return {.error = changed.errnoOrZero(),
-          .chain = group,
-          .foundCorrupt = changed ? *changed : changed.error() == Errno(EIO)};
+  const int error = changed.errnoOrZero();
+  const bool isLeftBad = error == EIO || error == ENOSPC || error == EROFS;
+  return {.error = error, .chain = group, .foundCorrupt = changed ? *changed : isLeftBad};
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ bool isCached(int file, FileRange range) {
 }
 
 // Only the listed file systems are known to cache nowhere else. ZFS, for example, does.
-Eviction evictFromCache(int file, uint64_t sizeBytes) {
+Eviction evictFromCache(int file, uint64_t sizeBytes, SparseFiles sparse) {
   constexpr uint64_t kSizeBytesMax = 64 * kGiB, kStepBytes = kGiB;
   static const uint64_t pageBytes = sysconf(_SC_PAGESIZE);
   struct statfs system{};
@@ -43,8 +43,9 @@ Eviction evictFromCache(int file, uint64_t sizeBytes) {
   if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return Eviction::kNoDevice;
   // The check costs as much for a hole as for data.
   struct stat attributes{};
-  if (fstat(file, &attributes) != 0 ||
-      sizeBytes > 2 * static_cast<uint64_t>(attributes.st_blocks) * 512 + kMiB)
+  if (sparse == SparseFiles::kSkip &&
+      (fstat(file, &attributes) != 0 ||
+       sizeBytes > 2 * static_cast<uint64_t>(attributes.st_blocks) * 512 + kMiB))
     return Eviction::kUncertain;
   if (sizeBytes > kSizeBytesMax || posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED) != 0 ||
       (type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC && type != BTRFS_SUPER_MAGIC))

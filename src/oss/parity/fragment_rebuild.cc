@@ -4,9 +4,13 @@
 #include <bit>
 #include <cerrno>
 #include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 #include <vector>
 
+#include "oss/disk/set_aside.h"
 #include "oss/parity/fragment_repair.h"
 #include "parity/coder.h"
 #include "striping/rebuild_space.h"
@@ -63,29 +67,103 @@ Task<Result<bool>> FragmentRepair::replace() {
   co_return outcome();
 }
 
-// A file of the right length stays, because it may have blocks that the other fragments cannot
-// give. So does a short data fragment. In a short parity fragment, the end of the table would pass
-// for holes.
+// An earlier file may have blocks that the other fragments cannot give. No error of the store
+// proves otherwise, because it returns EIO for passing faults too. So only those fragments can make
+// the file dispensable.
 Task<Status> FragmentRepair::prepareFile() {
   ObjectStore& store = member_.store;
-  Status status = co_await member_.unsealForRepair(group_, fragment_);
-  if (!status) co_return localFailure(status.error());
-  auto bytes = co_await usableBytes();
-  const bool isShort = isData() && fileBytes() > 0 && fileBytes() < lengthBytes();
-  if (bytes && *bytes != lengthBytes() && (isShort || fileBytes() == lengthBytes())) {
-    status = co_await store.dropRecord(fragment_);
-    if (!status) co_return localFailure(status.error());
-    if (isShort) status = co_await store.resize(fragment_, lengthBytes(), Admission(epoch_.ended));
-    if (auto stopped = mayContinue(); !stopped) co_return stopped;
-    // Only EIO says that the file is bad. After other errors, the next attempt needs its blocks.
-    if (!status && status.error() != Errno(EIO)) co_return localFailure(status.error());
-    status = Done{};
-    bytes = co_await usableBytes();
-  }
+  const Status unsealed = co_await member_.unsealForRepair(group_, fragment_);
+  if (!unsealed) co_return localFailure(unsealed.error());
+  const auto bytes = co_await usableBytes();
   if (!bytes) co_return bytes.error();
   keepsFile_ = *bytes == lengthBytes();
   if (keepsFile_) co_return Done{};
+
+  std::error_code error;
+  const uint64_t earlierBytes = std::filesystem::file_size(store.pathOf(fragment_), error);
+  if (earlierBytes == 0 || error == std::errc::no_such_file_or_directory)
+    co_return co_await createFile();
+  // In a short parity fragment, the end of the table would pass for holes.
+  const bool mayFit =
+      error || earlierBytes == lengthBytes() || (isData() && earlierBytes < lengthBytes());
+  // After a failed sync a new file is better, because it may avoid a bad sector.
+  if (mayFit && !store.hasLostWrites(fragment_)) {
+    const Status reused = co_await reuseFile();
+    if (reused.errnoOrZero() != EROFS) co_return reused;
+  }
+  const auto isDispensable = co_await canRecoverAll();
+  if (!isDispensable) co_return isDispensable.error();
+  if (*isDispensable) co_return co_await createFile();
+  if (mayFit) co_return co_await reuseFile();
+  if (const Status kept = co_await setFileAside(); !kept) co_return kept;
+  co_return co_await createFile();
+}
+
+// Makes the earlier file usable at the right length, with whatever bytes it has.
+Task<Status> FragmentRepair::reuseFile() {
+  Status status = co_await member_.store.dropRecord(fragment_);
+  if (status && fileBytes() > 0 && fileBytes() < lengthBytes() && isData())
+    status = co_await member_.store.resize(fragment_, lengthBytes(), Admission(epoch_.ended));
+  if (auto stopped = mayContinue(); !stopped) co_return stopped;
+  if (!status) co_return localFailure(status.error());
+  const auto bytes = co_await usableBytes();
+  if (!bytes) co_return bytes.error();
+  keepsFile_ = *bytes == lengthBytes();
+  co_return keepsFile_ ? Status(Done{}) : Errno(EROFS);
+}
+
+// Whether a rebuild needs nothing from this member's file. It reads as much as that rebuild.
+Task<Result<bool>> FragmentRepair::canRecoverAll() {
+  std::vector<std::byte> window;
+  bool hasAll = true;
+  for (uint64_t first = 0; hasAll && first < sources_.shape().blocks();
+       first += kFragmentWindowBlocks) {
+    co_await loadTable(first);
+    BlockMask wanted = 0;
+    for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+      hasAll = hasAll && table_->isKnown(first + i);
+      if (!table_->isHole(epoch_.fragment, first + i))
+        wanted |= 1U << i;
+      else if (isData() && table_->isUnconfirmed(epoch_.fragment, first + i))
+        hasAll = false;  // A lost write leaves zeros in a table too.
+    }
+    if (!hasAll || wanted == 0) continue;
+    co_await member_.windows.acquire();
+    window.resize(kFragmentWindowBlocks * kBlockBytes);
+    hasAll = co_await sources_.recover(*table_, first, wanted, window) == wanted;
+    member_.board.statistics.parityRebuildReadBytes += sources_.takeReadBytes();
+    epoch_.lastProgress = std::chrono::steady_clock::now();
+    co_await sources_.pace();
+    member_.windows.release();
+    if (auto status = mayContinue(); !status) co_return status.error();
+  }
+  if (!hasAll && sources_.awaitsMember()) co_return Errno(EAGAIN);
+  co_return hasAll;
+}
+
+Task<Status> FragmentRepair::setFileAside() {
+  ObjectStore& store = member_.store;
+  const std::vector files{store.pathOf(fragment_)};
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  auto linking = store.disk().call([&] { return setAside(store.directory(), files, now); });
+  if (const int error = co_await linking; error != 0) {
+    spdlog::error("{}: group {}: cannot set fragment {} aside, so it is not rebuilt: {}",
+                  member_.name, chainName(group_), objectIdHex(fragment_), std::strerror(error));
+    co_return localFailure(Errno(error));
+  }
+  spdlog::warn(
+      "{}: group {}: setting aside fragment {} for {} days, because it has a wrong length and the "
+      "other fragments cannot give all its blocks",
+      member_.name, chainName(group_), objectIdHex(fragment_), kSetAsideFor.count());
+  co_return Done{};
+}
+
+// Replaces any earlier file with an empty one of the right length.
+Task<Status> FragmentRepair::createFile() {
+  ObjectStore& store = member_.store;
   const auto figures = co_await store.stat(fragment_);
+  Status status = mayContinue();
+  if (!status) co_return status;
   if (!figures || figures->exists) status = co_await store.discard(fragment_);
   if (status) status = co_await store.resize(fragment_, lengthBytes(), Admission(epoch_.ended));
   if (!status) co_return localFailure(status.error());

@@ -60,6 +60,10 @@ class FragmentRepair {
   // -- fragment_rebuild.cc: the whole fragment --
   Task<Result<bool>> replace();
   Task<Status> prepareFile();
+  Task<Status> reuseFile();
+  Task<Result<bool>> canRecoverAll();
+  Task<Status> setFileAside();
+  Task<Status> createFile();
   Task<Status> writeSegment(BlockRange segment);
   Task<> runWindow(const ChecksumTable& table, uint64_t first, BlockMask wanted, Status& status,
                    Permits& finished);

@@ -187,8 +187,11 @@ class ObjectStore {
   // EIO if the object cannot be loaded, or some of its stored checksums cannot be decoded.
   Task<Status> checkRecord(ObjectId id);
   // Removes the record and keeps the file, whose size and checksums then count. The caller must
-  // verify the data. An object whose disk has lost writes stays as it is.
+  // verify the data. EIO: the page cache may still have writes that the disk has lost.
   Task<Status> dropRecord(ObjectId id);
+  // A sync has failed. The object then takes no changes until it is discarded or loses its record.
+  bool hasLostWrites(ObjectId id);
+  const std::string& directory() const { return io_.directory(); }  // of the OST
   std::string pathOf(ObjectId id) const { return io_.pathOf(id); }
   // Also true for an object that is unusable.
   bool hasFile(ObjectId id) const;

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "base/status_of.h"
+#include "oss/loop/cached_range.h"
 #include "oss/store/object_store.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -37,7 +38,15 @@ Task<Status> ObjectStore::dropRecord(ObjectId id) {
   co_await object->loading.acquire();
   co_await object->flushing.acquire();
   Status status = Done{};
-  if (!object->failed && !io_.index().givenUp()) {
+  if (object->failed) {
+    // The kernel keeps the pages that it could not write, and they would pass the verification.
+    const std::function<int()> evict = [file = object->fd, sizeBytes = object->sizeBytes] {
+      return static_cast<int>(evictFromCache(file, sizeBytes, SparseFiles::kInclude));
+    };
+    const auto eviction = static_cast<Eviction>(co_await io_.disk().call(evict));
+    if (eviction == Eviction::kUncertain) status = Errno(EIO);
+  }
+  if (status && !io_.index().givenUp()) {
     status = co_await io_.commit(
         {.kind = IndexChange::Kind::kRemove, .object = id, .dropEnd = ~uint64_t{0}});
     if (status) syncer_.unloadHeld(*object, Object::Presence::kUnknown);
@@ -46,6 +55,11 @@ Task<Status> ObjectStore::dropRecord(ObjectId id) {
   object->flushing.release();
   object->loading.release();
   co_return status;
+}
+
+bool ObjectStore::hasLostWrites(ObjectId id) {
+  const Pin object(cache_, id);
+  return object->failed;
 }
 
 bool ObjectStore::hasFile(ObjectId id) const {

@@ -112,6 +112,7 @@ class GroupFixture final : public PeerLinks {
     for (uint32_t i = 0; i < nodes.size(); ++i) nodes[i]->board.apply(i, {row}, peers);
     for (const auto& node : nodes) node->groups.refresh();
   }
+  Reactor& reactor() { return reactor_; }
   void runUntil(const std::function<bool()>& done) { reactor_.runUntil(done); }
   template <typename T>
   T wait(Task<T> task) {

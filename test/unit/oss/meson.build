@@ -6,7 +6,7 @@ test('oss',
     'test_space_grants.cc', 'test_trash_requests.cc', 'test_forwarding.cc', 'test_corrupt_records.cc',
     'test_resync_cursor.cc', 'test_groups.cc', 'test_groups_at_random.cc', 'test_former_members.cc', 'test_damaged_index.cc',
     'test_key_access.cc', 'test_key_connections.cc', 'test_clones.cc', 'test_mark_log.cc', 'test_write_costs.cc',
-    'test_group_tables.cc',
+    'test_group_tables.cc', 'test_group_files.cc',
     include_directories: include_directories('../..'),
     dependencies: [recorded_disk, oss_control, oss_core, catch2], override_options: busy_test_options),
   suite: ['unit', 'memory', 'threads', 'epoll', 'xfs'], timeout: 300)
