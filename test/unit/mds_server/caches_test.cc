@@ -402,6 +402,22 @@ TEST_CASE("a file whose release was lost in a restart is recalled once by its si
   CHECK(t.leaseOf(t.a) != 0);
 }
 
+TEST_CASE("a file is recalled if its dead writer had lost the release and was reading it") {
+  TwoClients t;
+  REQUIRE(t.b.openFile(t.file, true) == 0);
+  t.b.release(t.file);
+  REQUIRE(t.leaseOf(t.a) != 0);
+  t.fixture.restart();
+  t.b.resume({{t.file, false}});
+  t.a.reclaim = Reclaim{.delegations = {{kRootInode, t.file}}};
+  t.a.resume({});
+  REQUIRE(writersOf(*t.fixture.store.snapshot(), t.file) == std::vector<SessionId>{{t.b.id}});
+  t.a.notes->recalls.clear();
+  t.b.disconnect();
+  t.pass(65, &t.b);
+  CHECK(t.a.notes->recalls == Recalls{{Kept::kData, t.file}});
+}
+
 TEST_CASE("the size recovery of a file that its dead writer had open waits for no other client") {
   TwoClients t;
   REQUIRE(t.b.openFile(t.file, true) == 0);

@@ -30,14 +30,17 @@ kj::Promise<void> SizeRecovery::takeOver(const Session& writer, std::vector<Inod
   std::vector<Operation> marks;
   for (auto inode : files) {
     if (auto found = attempts_.find(inode); found != attempts_.end()) found->second.noteLostWriter();
-    if (!writer.opens.contains(inode)) mayBeCached_.insert(inode);
+    const auto open = writer.opens.find(inode);
+    const bool wasWriting = open != writer.opens.end() && open->second;
+    if (!wasWriting) mayBeCached_.insert(inode);
     // The objects' times need not show that the data has changed, and disk caches must see it.
     marks.push_back(SetAttrOp{.inode = inode});
     marks.push_back(OpenWriteOp{inode});
   }
   co_await commands_.runAll(std::move(marks));
+  const auto view = store_.snapshot();
   for (auto inode : files)
-    if (!related(*store_.snapshot(), Relation::kWriter, kMdsItself, inode))
+    if (mayBeCached_.contains(inode) && !related(*view, Relation::kWriter, kMdsItself, inode))
       mayBeCached_.erase(inode);
   kick();  // only now: run() may have looked before the marks were there
 }
