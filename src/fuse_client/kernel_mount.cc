@@ -329,9 +329,7 @@ void KernelMount::detach(std::chrono::milliseconds patience) {
     detached->set_value();
   }).detach();
   if (done.wait_for(patience) != std::future_status::ready)
-    spdlog::error(
-        "unmounting {} timed out; dirty pages of memory-mapped files cannot be written back",
-        mountPoint_);
+    spdlog::error("unmounting {} timed out while the kernel was writing back pages", mountPoint_);
 }
 
 void KernelMount::stop() {
@@ -341,6 +339,12 @@ void KernelMount::stop() {
   // Closing the device is not enough: a notification that waits for a request keeps it open.
   if (abortFile_) abortConnection(abortFile_);
   mount_.invalidator().setSession(nullptr);
+  // Without an abort, only the replies to those requests end it.
+  while (!abortFile_ && mount_.invalidator().pages().isNotifying()) {
+    for (const auto& each : mount_.inFlight().all())
+      if (const auto request = each.lock()) request->timeOut();
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
   fuse_session_exit(session_);
   loop_.reset();
   ownMount_.disconnect();  // fuse_session_unmount() would unmount whatever is at the path now

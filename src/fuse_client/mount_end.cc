@@ -3,9 +3,9 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
-#include <atomic>
 #include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +15,11 @@
 // tools/minicluster looks for the messages of this file.
 namespace trainfs::client {
 namespace {
+
+using Clock = std::chrono::steady_clock;
+
+// A process that keeps storing can keep the kernel's write-back going for ever.
+constexpr std::chrono::seconds kFlowTimeout{5};
 
 bool logDropped(FuseMount& mount) {
   const auto described = std::make_shared<std::promise<std::vector<std::string>>>();
@@ -29,7 +34,6 @@ bool logDropped(FuseMount& mount) {
 // False: it was forced to give up.
 bool pollUnlessForced(const std::function<bool()>& isDone, const WaitForForce& waitForForce) {
   using namespace std::chrono_literals;
-  using Clock = std::chrono::steady_clock;
   auto nextWarning = Clock::now() + 2s;
   for (auto pause = 1ms; !isDone(); pause = std::min(2 * pause, 100ms)) {
     if (waitForForce(pause)) return false;
@@ -43,18 +47,33 @@ bool pollUnlessForced(const std::function<bool()>& isDone, const WaitForForce& w
 
 }  // namespace
 
-bool collectDirtyPages(FuseMount& mount, const WaitForForce& waitForForce) {
-  enum class Step : uint8_t { kDue, kRunning, kDone };
-  const auto step = std::make_shared<std::atomic<Step>>(Step::kDue);
-  const auto isDone = [&mount, step] {
-    if (*step == Step::kDue) {
-      *step = Step::kRunning;
-      mount.invalidator().pages().writeBackMappings(
-          [step](bool isComplete) { *step = isComplete ? Step::kDone : Step::kDue; });
-    }
-    return *step == Step::kDone;
+bool collectDirtyPages(FuseMount& mount, const KernelMount& kernel,
+                       const WaitForForce& waitForForce) {
+  using enum PageUse::WriteBack;
+  PageInvalidator& pages = mount.invalidator().pages();
+  const auto start = [&pages] {
+    const auto state = std::make_shared<std::promise<PageUse::WriteBack>>();
+    auto result = state->get_future();
+    pages.writeBackMappings([state](PageUse::WriteBack found) { state->set_value(found); });
+    return result;
   };
-  if (pollUnlessForced(isDone, waitForForce)) return true;
+  auto pass = start();
+  auto state = kStuck;
+  std::optional<Clock::time_point> flowsSince;
+  const auto isOver = [&] {
+    if (!kernel.isConnected()) return true;
+    if (pass.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
+    state = pass.get();
+    if (state == kStuck) flowsSince.reset();
+    if (state == kFlowing && !flowsSince) flowsSince = Clock::now();
+    if (state == kIdle || (flowsSince && Clock::now() - *flowsSince > kFlowTimeout)) return true;
+    pass = start();
+    return false;
+  };
+  const bool isCollected =
+      pollUnlessForced(isOver, waitForForce) && state == kIdle && kernel.isConnected();
+  // The connection also ends when its last user has closed its files.
+  if (isCollected || pages.filesToWriteBack().empty()) return true;
   spdlog::error("dropped at unmount: {}", UnmountRequests::kDirtyPages);
   return false;
 }

@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "fuse_client/handlers/fuse_mount.h"
+#include "fuse_client/kernel_mount.h"
 
 namespace trainfs::client {
 
@@ -12,8 +13,10 @@ namespace trainfs::client {
 using WaitForForce = std::function<bool(std::chrono::milliseconds)>;
 
 // Call before aborting a mount that is in use, which discards the dirty pages of its mappings.
-// Returns when the client has them, or when it is forced to. False: it was, and has logged that.
-bool collectDirtyPages(FuseMount& mount, const WaitForForce& waitForForce);
+// Returns when the client has them, when it is forced to, or when another process has aborted the
+// mount. False: some may be lost, and it has logged that.
+bool collectDirtyPages(FuseMount& mount, const KernelMount& kernel,
+                       const WaitForForce& waitForForce);
 // Returns when the servers have all changes, or when it is forced to. False: it has dropped some,
 // and logged them.
 bool sendLastChanges(FuseMount& mount, const WaitForForce& waitForForce);

@@ -351,12 +351,12 @@ bool ServingProcess::leaveKernel(const WaitForForce& waitForForce) {
     // A container's grace period may be over before the users of the mount have left.
     suspendQueueing(fuse_->client());
     sendUnsent(fuse_->client(), [] {});
-    fuse_->invalidator().pages().writeBackMappings([](bool) {});
+    fuse_->invalidator().pages().writeBackMappings([](PageUse::WriteBack) {});
     kernel_->detach(kDetachTimeout);
     if (!waitFor({*ended_}, kUsersTimeout)) {
       spdlog::warn("{} is still in use; the processes that use it will get ENOTCONN",
                    options_.mountPoint);
-      hasAllPages = collectDirtyPages(*fuse_, waitForForce);
+      hasAllPages = collectDirtyPages(*fuse_, *kernel_, waitForForce);
     }
   }
   // The supervisor's descriptor would keep a connection alive that cannot be aborted.
@@ -370,7 +370,8 @@ void ServingProcess::serve() {
   waitForEnd();
   bool isForced = fuse_->unmountRequests().isForced();
   const WaitForForce waitForForce = [this, &isForced](std::chrono::milliseconds timeout) {
-    isForced = isForced || (waitFor({*signals_}, timeout) && takeSignal() == SIGUSR1);
+    isForced = isForced || fuse_->unmountRequests().isForced() ||
+               (waitFor({*signals_}, timeout) && takeSignal() == SIGUSR1);
     return isForced;
   };
   bool finished = leaveKernel(waitForForce);

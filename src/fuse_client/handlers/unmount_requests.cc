@@ -74,8 +74,8 @@ void UnmountRequests::force(const RequestPtr& request, size_t size) {
   client_.alarms().after(kForcedDrainTimeout, reply);
   startDrain([] {});  // The other changes must not wait for the pages.
   request->mount().invalidator().pages().writeBackMappings(
-      [this, reply, hasAllPages](bool isComplete) {
-        *hasAllPages = isComplete;
+      [this, reply, hasAllPages](PageUse::WriteBack state) {
+        *hasAllPages = state == PageUse::WriteBack::kIdle;
         startDrain(reply);
       });
 }

@@ -20,7 +20,7 @@ class UnmountRequests {
   // A drain goes on after its caller was killed. Further requests fail with EBUSY.
   static constexpr size_t kDrainsMax = 1024;
   // In a list of dropped changes. The kernel does not say which pages are dirty.
-  static constexpr const char* kDirtyPages = "<dirty pages of memory-mapped files> (data)";
+  static constexpr const char* kDirtyPages = "<any dirty pages of memory-mapped files> (data)";
 
   explicit UnmountRequests(Client& client) : client_(client) {}
 

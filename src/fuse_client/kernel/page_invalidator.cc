@@ -73,6 +73,16 @@ std::shared_ptr<PageUse> PageInvalidator::find(InodeId inode) {
   return found == shard.files.end() ? nullptr : found->second.use;
 }
 
+PageInvalidator::Files PageInvalidator::filesToWriteBack() {
+  Files files;
+  open_.forEach([&files](OpenFiles& shard) {
+    const MutexLock lock(shard.mutex);
+    for (const auto& [inode, file] : shard.files) files.emplace_back(inode, file.use);
+  });
+  std::erase_if(files, [](const auto& file) { return !file.second->mayHaveDirtyPages(); });
+  return files;
+}
+
 // ---- tasks ----
 
 void PageInvalidator::invalidate(InodeId inode, FileRange range, Completion done) {
@@ -83,23 +93,24 @@ void PageInvalidator::extend(InodeId inode, uint64_t sizeBytes, Completion done)
   add({inode, {0, sizeBytes}, true, std::move(done)});
 }
 
-void PageInvalidator::writeBackMappings(std::function<void(bool)> done) {
-  std::vector<std::pair<InodeId, std::shared_ptr<PageUse>>> files;
-  open_.forEach([&files](OpenFiles& shard) {
-    const MutexLock lock(shard.mutex);
-    for (const auto& [inode, file] : shard.files) files.emplace_back(inode, file.use);
-  });
-  std::erase_if(files, [](const auto& file) { return !file.second->mayHaveDirtyPages(); });
-  const auto hasSkipped = [files] {
-    return std::ranges::any_of(
-        files, [](const auto& file) { return file.second->hasSkippedDirtyPages(); });
+void PageInvalidator::writeBackMappings(std::function<void(PageUse::WriteBack)> done) {
+  const auto files = filesToWriteBack();
+  const auto worstState = [files] {
+    auto worst = PageUse::WriteBack::kIdle;
+    for (const auto& file : files) worst = std::max(worst, file.second->writeBack(Clock::now()));
+    return worst;
   };
   // An earlier invalidation that is blocked makes this one do nothing.
   const Completion completion =
-      makeWaiter([hasSkipped, hadSkipped = hasSkipped(), done = std::move(done)] {
-        done(!hadSkipped && !hasSkipped());
+      makeWaiter([worstState, before = worstState(), done = std::move(done)] {
+        done(std::max(before, worstState()));
       });
   for (const auto& file : files) invalidate(file.first, kAllPages, completion);
+}
+
+bool PageInvalidator::isNotifying() {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(workers_, [](const Worker& each) { return each.task.has_value(); });
 }
 
 void PageInvalidator::add(Task task) {

@@ -13,6 +13,8 @@
 #include <optional>
 #include <thread>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "client/base/alarms.h"
 #include "client/base/striped_mutex.h"
@@ -44,12 +46,15 @@ class PageInvalidator {
   std::shared_ptr<PageUse> open(InodeId inode, bool& first);
   void close(InodeId inode);
   std::shared_ptr<PageUse> find(InodeId inode);  // null: it is not open
+  using Files = std::vector<std::pair<InodeId, std::shared_ptr<PageUse>>>;
+  Files filesToWriteBack();  // those that may have dirty pages
 
   void invalidate(InodeId inode, FileRange range, Completion done);
   void extend(InodeId inode, uint64_t sizeBytes, Completion done);
   // Makes the kernel pass the dirty pages of all mappings to the client, by invalidating their
-  // files. `done(false)`: it still has some, which wait for a server.
-  void writeBackMappings(std::function<void(bool)> done);
+  // files. Unless `done` gets kIdle, it may still have some.
+  void writeBackMappings(std::function<void(PageUse::WriteBack)> done);
+  bool isNotifying();  // a thread is in the kernel, also if nothing waits for it any more
 
  private:
   using Clock = PageUse::Clock;

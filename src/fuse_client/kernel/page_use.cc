@@ -190,9 +190,16 @@ bool PageUse::endDetour(const Detour& detour) {
   return detour.forDirtyPages && std::exchange(owesInvalidation_, false);
 }
 
-bool PageUse::hasSkippedDirtyPages() {
+PageUse::WriteBack PageUse::writeBack(Clock::time_point now) {
   const std::lock_guard lock(mutex_);
-  return dirtyDetours_ != 0;
+  if (dirtyDetours_ != 0) return WriteBack::kStuck;
+  WriteBack state = WriteBack::kIdle;
+  for (const Lock& each : locks_) {
+    if (each.kind != Kind::kWriteBack) continue;
+    if (now - each.since >= kWriteBackPatience) return WriteBack::kStuck;
+    state = WriteBack::kFlowing;
+  }
+  return state;
 }
 
 bool PageUse::hasStuckDirtyPages(Clock::time_point now) const {

@@ -89,8 +89,10 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
   std::optional<Detour> detour(FileRange range, Clock::duration blocked, Clock::time_point now);
   // The invalidation for which there was a detour has returned. True: invalidate all pages again.
   bool endDetour(const Detour& detour);
-  // An invalidation is still blocked by dirty pages, although it has been reported as done.
-  bool hasSkippedDirtyPages();
+  // Whether the kernel may have modified pages that an invalidation does not wait for. Before Linux
+  // 6.16, it passes the pages of a write-back that the kernel has only queued.
+  enum class WriteBack : uint8_t { kIdle, kFlowing, kStuck };
+  WriteBack writeBack(Clock::time_point now);
 
  private:
   // These need the mutex.

@@ -18,13 +18,15 @@ few_pages=3 many_pages=5000
 log_has() { grep -qF "$1" "$cluster/log/client0.log"; }
 client_waits() { until_true 60 log_has "waiting for the servers to take"; }
 client_ends() { until_true 120 have_exited "$supervisor"; }
+is_detached() { ! grep -q " $mnt " /proc/self/mounts; }
 has_stores() { cmp data "$other/mapped"; }
 
-# map PAGES: a process maps a file, and stays. It copies `data` into the mapping when `store` tells it to.
+# map PAGES [again]: a process maps a file, and stays. It copies `data` into the mapping when `store` tells it to.
+# With `again`, it never stops.
 map() {
   head -c $(($1 * $(getconf PAGESIZE))) /dev/urandom >data
   truncate -r data "$mnt/mapped"
-  python3 - "$mnt/mapped" <<'END' &
+  python3 - "$mnt/mapped" "${2:-once}" <<'END' &
 import mmap, signal, sys
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
 with open(sys.argv[1], "r+b") as file, open("data", "rb") as data:
@@ -32,8 +34,10 @@ with open(sys.argv[1], "r+b") as file, open("data", "rb") as data:
     assert not any(pages[:])
     open("is-mapped", "w").close()
     signal.sigwait([signal.SIGUSR1])
-    pages[:] = data.read()
+    stored = pages[:] = data.read()
     open("has-stored", "w").close()
+    while sys.argv[2] == "again":
+        pages[:] = stored
     signal.pause()
 END
   mapper=$!
@@ -63,6 +67,79 @@ sigterm_after_a_crash() {
   has_stores
 }
 
+store_after_sigterm() {
+  map $few_pages
+  kill "$supervisor"
+  until_true 60 is_detached
+  store
+  local is_late=false
+  ! log_has "is still in use" || is_late=true # The 5 seconds were too short for this machine.
+  client_ends
+  $is_late || has_stores
+}
+
+stores_for_ever() {
+  map $many_pages again
+  store
+  kill "$supervisor"
+  client_ends
+  has_stores
+  minicluster down || [ $? = 3 ] # The client may report the last stores as dropped.
+}
+
+# The kernel has begun the write-back itself, so before Linux 6.16 the pages count as clean.
+pages_in_write_back() {
+  map $many_pages
+  store
+  minicluster kill ost0
+  sync "$mnt/mapped" 2>/dev/null &
+  kill "$supervisor"
+  client_waits
+  minicluster start ost0
+  client_ends
+  has_stores
+}
+
+# A write holds the lock of its page, and nothing is unsent.
+blocked_write() {
+  until_true 60 caching "$mnt" # Otherwise the write bypasses the page cache.
+  exec 5<>"$mnt/file"
+  minicluster kill ost0
+  dd if=/dev/zero bs=100 count=1 status=none >&5 2>/dev/null &
+  local writer=$!
+  until_true 60 grep -q fuse "/proc/$writer/stack"
+  kill "$supervisor"
+  client_ends
+  ! wait $writer || fail "a write that no server has answered succeeded"
+  exec 5>&-
+}
+
+# As in a user namespace, the client cannot abort its connection.
+blocked_write_without_abort() {
+  local fsopen=430 # on every architecture
+  REFUSED_SYSCALL=$fsopen python3 "$ROOT/test/lib/preload/without_io_uring.py" "$ROOT/tools/minicluster" remount "$cluster" "$mnt"
+  log_has "may hang if this client is killed" || fail "the client can still abort its connection"
+  supervisor=$(mount_detail "$mnt" supervisor_pid)
+  blocked_write
+}
+
+aborted_while_waiting() {
+  local connection
+  connection=$(stat -c %Ld "$mnt")
+  map $many_pages
+  store
+  minicluster kill ost0
+  kill "$supervisor"
+  client_waits
+  mkdir connections
+  mount -t fusectl none connections
+  echo 1 >"connections/$connection/abort"
+  umount connections
+  until_true 60 log_has "dropped at unmount: <any dirty pages"
+  minicluster start ost0
+  client_ends
+}
+
 waits_for_ost() { # PAGES
   map "$1"
   store
@@ -84,7 +161,7 @@ forced_by_signal() {
   client_waits
   kill -USR1 "$supervisor"
   client_ends
-  fails_with "dropped at unmount: <dirty pages of memory-mapped files> (data)" minicluster down
+  fails_with "dropped at unmount: <any dirty pages of memory-mapped files> (data)" minicluster down
 }
 
 # umount fails in each case, because the mount is busy.
@@ -93,9 +170,15 @@ force_unmount() { ! umount -fc "$mnt" 2>said || fail "a busy mount was unmounted
 forced() {
   map $few_pages
   store
+  local begun=$SECONDS
   force_unmount
+  local took=$((SECONDS - begun))
   client_ends
-  grep -F "dropped: " said || has_stores # On a slow machine, the helper's 2 seconds can be too short.
+  if grep -F "dropped: " said; then
+    ((took >= 2)) || fail "the client has dropped pages before its 2 seconds were over"
+  else
+    has_stores
+  fi
 }
 
 forced_without_ost() {
@@ -103,7 +186,7 @@ forced_without_ost() {
   minicluster kill ost0
   store
   force_unmount
-  grep -F "memory-mapped files> (data)" said || fail "$(<said)"
+  grep -F "dropped: <memory-mapped files> (data)" said || fail "$(<said)"
   client_ends
 }
 
@@ -113,4 +196,8 @@ run_case() {
   supervisor=$(mount_detail "$mnt" supervisor_pid)
   "$1"
 }
-side_by_side run_case sigterm sigterm_after_a_crash few_pages_wait many_pages_wait forced_by_signal forced forced_without_ost
+cases=(sigterm forced pages_in_write_back blocked_write_without_abort)
+# Emulation is slow, and the others do not depend on the kernel.
+[ -n "${TRAINFS_GUEST:-}" ] || cases+=(sigterm_after_a_crash store_after_sigterm stores_for_ever few_pages_wait many_pages_wait
+  forced_by_signal forced_without_ost blocked_write aborted_while_waiting)
+side_by_side run_case "${cases[@]}"
