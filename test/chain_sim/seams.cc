@@ -266,7 +266,7 @@ bool isCached(int file, FileRange range) {
   return false;
 }
 
-Eviction evictFromCache(int /*file*/, uint64_t /*sizeBytes*/, SparseFiles /*sparse*/) {
+Eviction evictFromCache(int /*file*/, uint64_t /*sizeBytes*/) {
   return Eviction::kUncertain;
 }
 

@@ -17,6 +17,15 @@
 
 namespace trainfs::oss {
 
+namespace {
+
+// FragmentRepair returns EROFS for most errors of the disk.
+const char* describeRepairError(int error) {
+  return error == EROFS ? "this OST cannot store it" : std::strerror(error);
+}
+
+}  // namespace
+
 ScrubPass::ScrubPass(Ost& ost, Workers workers, ScrubRecord record, Owner owner,
                      std::stop_token stop)
     : ost_(ost),
@@ -83,6 +92,8 @@ void ScrubPass::scrubObject(const ObjectId& object, bool hasRecord) {
 
 void ScrubPass::count(const ObjectId& object, Finding finding) {
   ScrubStatus& status = record_.status;
+  // A fragment whose repair has failed is unsealed, so the pass meets it again as a missing one.
+  if (finding == Finding::kCorrupt && std::ranges::count(status.corruptObjects, object) > 0) return;
   if (finding == Finding::kRepaired) ++status.repaired;
   if (finding == Finding::kCorrupt) {
     ++status.corrupt;
@@ -115,7 +126,7 @@ void ScrubPass::restoreMissingFragments(ChainId group, WorkerThread& worker) {
         count(fragment, step.error == 0 ? Finding::kRepaired : Finding::kCorrupt);
       if (step.error != 0)
         spdlog::warn("{}: scrub: cannot rebuild the missing fragment {}: {}; check `tfs health`",
-                     ost_.name, objectIdHex(fragment), std::strerror(step.error));
+                     ost_.name, objectIdHex(fragment), describeRepairError(step.error));
       pace(kStepBytesLeast);
     }
     after = (*page)->last;
@@ -164,7 +175,7 @@ void ScrubPass::logFailure(const ObjectId& object, int error) const {
   spdlog::error(
       "{}: scrub: cannot verify or repair object {}: {}; check `tfs health`, then run "
       "`tfs scrub start`",
-      ost_.name, objectIdHex(object), std::strerror(error));
+      ost_.name, objectIdHex(object), describeRepairError(error));
 }
 
 // Retries until the piece is verified, is beyond repair, or the time is up. So after a resignation,

@@ -34,20 +34,20 @@ bool isCached(int file, FileRange range) {
 }
 
 // Only the listed file systems are known to cache nowhere else. ZFS, for example, does.
-Eviction evictFromCache(int file, uint64_t sizeBytes, SparseFiles sparse) {
+Eviction evictFromCache(int file, uint64_t sizeBytes) {
   constexpr uint64_t kSizeBytesMax = 64 * kGiB, kStepBytes = kGiB;
   static const uint64_t pageBytes = sysconf(_SC_PAGESIZE);
   struct statfs system{};
   if (fstatfs(file, &system) != 0) return Eviction::kUncertain;
   const auto type = static_cast<uint32_t>(system.f_type);
   if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return Eviction::kNoDevice;
+  if (posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED) != 0) return Eviction::kUncertain;
   // The check costs as much for a hole as for data.
   struct stat attributes{};
-  if (sparse == SparseFiles::kSkip &&
-      (fstat(file, &attributes) != 0 ||
-       sizeBytes > 2 * static_cast<uint64_t>(attributes.st_blocks) * 512 + kMiB))
+  if (fstat(file, &attributes) != 0 ||
+      sizeBytes > 2 * static_cast<uint64_t>(attributes.st_blocks) * 512 + kMiB)
     return Eviction::kUncertain;
-  if (sizeBytes > kSizeBytesMax || posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED) != 0 ||
+  if (sizeBytes > kSizeBytesMax ||
       (type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC && type != BTRFS_SUPER_MAGIC))
     return Eviction::kUncertain;
   uint64_t cachedBytes = 0;

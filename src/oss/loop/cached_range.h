@@ -18,9 +18,7 @@ struct CachedRange {
 // False also if that cannot be told. Does not read, and does not wait.
 bool isCached(int file, FileRange range);
 
-// Drops the file's clean pages, and checks that they are gone. It can block. A sparse file that it
-// skips is kUncertain.
-enum class SparseFiles : uint8_t { kSkip, kInclude };
-Eviction evictFromCache(int file, uint64_t sizeBytes, SparseFiles sparse = SparseFiles::kSkip);
+// Drops the file's clean pages, and checks that they are gone. It can block.
+Eviction evictFromCache(int file, uint64_t sizeBytes);
 
 }  // namespace trainfs::oss

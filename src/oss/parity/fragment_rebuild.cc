@@ -51,7 +51,7 @@ Task<Result<bool>> FragmentRepair::replace() {
     co_return false;
   }
   if (!found) co_return found.error();
-  Status status = co_await prepareFile();
+  Status status = co_await prepareFile(*sealed);
   for (uint64_t first = 0; status && first < sources_.shape().blocks(); first += kSegmentBlocks)
     status = co_await writeSegment(segmentOf(sources_.shape(), first));
   if (status) status = mayContinue();
@@ -67,18 +67,44 @@ Task<Result<bool>> FragmentRepair::replace() {
   co_return outcome();
 }
 
-// An earlier file may have blocks that the other fragments cannot give. No error of the store
-// proves otherwise, because it returns EIO for passing faults too. So only those fragments can make
-// the file dispensable.
-Task<Status> FragmentRepair::prepareFile() {
-  ObjectStore& store = member_.store;
-  const Status unsealed = co_await member_.unsealForRepair(group_, fragment_);
-  if (!unsealed) co_return localFailure(unsealed.error());
+// An earlier file may have blocks that the other fragments cannot reconstruct, and its record may
+// have their only checksums. The store also returns EIO after transient errors, so only those
+// fragments can make the file dispensable.
+Task<Status> FragmentRepair::prepareFile(bool isSealed) {
   const auto bytes = co_await usableBytes();
-  if (!bytes) co_return bytes.error();
-  keepsFile_ = *bytes == lengthBytes();
-  if (keepsFile_) co_return Done{};
+  if (bytes.errnoOrZero() == EROFS) {
+    const auto isDispensable = co_await canRecoverAll();
+    if (!isDispensable) co_return isDispensable.error();
+    if (!*isDispensable) co_return postponed();
+  } else if (!bytes) {
+    co_return bytes.error();
+  }
+  keepsFile_ = bytes && *bytes == lengthBytes();
+  if (keepsFile_ && isSealed) co_return Errno(EAGAIN);  // The error has passed.
+  Status status = co_await member_.unsealForRepair(group_, fragment_);
+  if (!status) co_return localFailure(status.error());
+  if (!bytes) co_return co_await createFile();
+  if (!keepsFile_) status = co_await replaceUnusableFile();
+  // The kernel can keep pages that it could not write, also after a restart of the OSS. They would
+  // pass the verification.
+  if (status && keepsFile_) (void)co_await member_.store.evictPages(fragment_);
+  co_return status;
+}
 
+// The file is needed, and cannot be used now. After EROFS a syncing member would resign, and its
+// successor would lack those blocks for good.
+Errno FragmentRepair::postponed() const {
+  spdlog::error(
+      "{}: group {}: fragment {} cannot be used, and the other fragments cannot reconstruct all "
+      "its "
+      "blocks; it stays as it is; check this OST's disk",
+      member_.name, chainName(group_), objectIdHex(fragment_));
+  return Errno(epoch_.serves() ? EROFS : EAGAIN);
+}
+
+// Sets `keepsFile_` if the file has become usable after all.
+Task<Status> FragmentRepair::replaceUnusableFile() {
+  ObjectStore& store = member_.store;
   std::error_code error;
   const uint64_t earlierBytes = std::filesystem::file_size(store.pathOf(fragment_), error);
   if (earlierBytes == 0 || error == std::errc::no_such_file_or_directory)
@@ -94,7 +120,10 @@ Task<Status> FragmentRepair::prepareFile() {
   const auto isDispensable = co_await canRecoverAll();
   if (!isDispensable) co_return isDispensable.error();
   if (*isDispensable) co_return co_await createFile();
-  if (mayFit) co_return co_await reuseFile();
+  if (mayFit) {
+    const Status reused = co_await reuseFile();
+    co_return reused.errnoOrZero() == EROFS ? Status(postponed()) : reused;
+  }
   if (const Status kept = co_await setFileAside(); !kept) co_return kept;
   co_return co_await createFile();
 }
@@ -122,10 +151,12 @@ Task<Result<bool>> FragmentRepair::canRecoverAll() {
     BlockMask wanted = 0;
     for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
       hasAll = hasAll && table_->isKnown(first + i);
-      if (!table_->isHole(epoch_.fragment, first + i))
-        wanted |= 1U << i;
-      else if (isData() && table_->isUnconfirmed(epoch_.fragment, first + i))
-        hasAll = false;  // A lost write leaves zeros in a table too.
+      const bool isHole = table_->isHole(epoch_.fragment, first + i);
+      if (!isHole) wanted |= 1U << i;
+      // A lost write leaves zeros in a table too. A parity fragment may have the right table.
+      for (uint32_t data = 0; data < codeOf(group_).data; ++data)
+        if (!isData() || (isHole && data == epoch_.fragment))
+          hasAll = hasAll && !table_->isUnconfirmed(data, first + i);
     }
     if (!hasAll || wanted == 0) continue;
     co_await member_.windows.acquire();
@@ -152,9 +183,11 @@ Task<Status> FragmentRepair::setFileAside() {
     co_return localFailure(Errno(error));
   }
   spdlog::warn(
-      "{}: group {}: setting aside fragment {} for {} days, because it has a wrong length and the "
-      "other fragments cannot give all its blocks",
-      member_.name, chainName(group_), objectIdHex(fragment_), kSetAsideFor.count());
+      "{}: group {}: setting aside fragment {} in {}{} for {} days, because it has a wrong length "
+      "and the other fragments cannot reconstruct all its blocks; if `tfs scrub status` reports "
+      "the fragment, save that copy",
+      member_.name, chainName(group_), objectIdHex(fragment_), store.directory(),
+      kSetAsideDirectory, kSetAsideFor.count());
   co_return Done{};
 }
 

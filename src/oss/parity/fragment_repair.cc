@@ -60,8 +60,9 @@ uint64_t FragmentRepair::fileBytes() const {
 }
 
 // 0 if the object is missing or unusable. The store does not notice when an open file is removed or
-// truncated.
+// truncated. EROFS: the file cannot be examined, and may be intact.
 Task<Result<uint64_t>> FragmentRepair::usableBytes() {
+  if (!co_await member_.store.canOpen(fragment_)) co_return localFailure(Errno(EIO));
   const BlockRange none{.first = 0, .end = 0};
   const auto found = co_await member_.store.checksums(fragment_, none);
   if (!found && found.error() != Errno(EIO)) co_return localFailure(found.error());
@@ -77,6 +78,7 @@ Task<Result<bool>> FragmentRepair::isUsable() {
   if (!sealed) co_return localFailure(sealed.error());
   if (!*sealed) co_return false;
   const auto bytes = co_await usableBytes();
+  if (bytes.errnoOrZero() == EROFS) co_return false;
   if (!bytes) co_return bytes.error();
   co_return FragmentShape::ofFragment(codeOf(group_), epoch_.fragment, *bytes).has_value();
 }
@@ -113,6 +115,20 @@ void FragmentRepair::noteLost(uint64_t block) {
                 member_.name, chainName(group_), objectIdHex(fragment_), block);
 }
 
+// Reads the file's bytes, whatever checksums the index has for them. The caller overwrites a block
+// that is unreadable, so EIO needs two failures on a disk that can read other data.
+Task<Result<ObjectStore::Slice>> FragmentRepair::readOwn(FileRange bytes,
+                                                         std::span<std::byte> room) {
+  for (int failures = 0; failures < 2; ++failures) {
+    auto slice = co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kCopied);
+    if (slice) co_return slice;
+    if (slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+    if (!co_await member_.store.disk().isReadable()) co_return Errno(EAGAIN);
+    if (!co_await member_.store.canOpen(fragment_)) co_return Errno(EAGAIN);
+  }
+  co_return Errno(EIO);
+}
+
 // Copies the wanted blocks of the file to `window`, whatever checksums the index has for them.
 // Returns those that the table or the parity confirms. The place of an unreadable block stays as it
 // is.
@@ -124,9 +140,8 @@ Task<Result<BlockMask>> FragmentRepair::readOwnBlocks(const ChecksumTable& table
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
     if (!hasBlock(wanted, i)) continue;
     const FileRange bytes{(first + i) * kBlockBytes, kBlockBytes};
-    const auto slice =
-        co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kCopied);
-    if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+    const auto slice = co_await readOwn(bytes, room);
+    if (!slice && slice.error() != Errno(EIO)) co_return slice.error();
     if (!slice || slice->data.size() != kBlockBytes) continue;
     std::ranges::copy(slice->data, &window[i * kBlockBytes]);
     if (!isData()) continue;
@@ -362,9 +377,8 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::chooseTablePart(const Checks
   const uint64_t place = firstBlockOf(table) + part;
   const FileRange bytes{place * kBlockBytes, table.part(part).size_bytes()};
   std::vector<std::byte> room(kBlockBytes);
-  const auto slice =
-      co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kCopied);
-  if (!slice && slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+  const auto slice = co_await readOwn(bytes, room);
+  if (!slice && slice.error() != Errno(EIO)) co_return slice.error();
   if (!slice || slice->data.size() != bytes.lengthBytes) co_return wordsOf(table);
   std::vector<uint64_t> own(table.part(part).size());
   std::memcpy(own.data(), slice->data.data(), bytes.lengthBytes);

@@ -53,13 +53,16 @@ class FragmentRepair {
   Result<bool> outcome() const;
   Task<Result<bool>> conclude(bool hasCheckedAll);
   void noteLost(uint64_t block);
+  Task<Result<ObjectStore::Slice>> readOwn(FileRange bytes, std::span<std::byte> room);
   Task<Result<BlockMask>> readOwnBlocks(const ChecksumTable& table, uint64_t first,
                                         BlockMask wanted, std::span<std::byte> window);
   Task<Result<std::vector<uint64_t>>> chooseTablePart(const ChecksumTable& table, uint64_t part);
 
   // -- fragment_rebuild.cc: the whole fragment --
   Task<Result<bool>> replace();
-  Task<Status> prepareFile();
+  Task<Status> prepareFile(bool isSealed);
+  Task<Status> replaceUnusableFile();
+  Errno postponed() const;
   Task<Status> reuseFile();
   Task<Result<bool>> canRecoverAll();
   Task<Status> setFileAside();

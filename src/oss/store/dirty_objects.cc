@@ -44,7 +44,7 @@ void DirtyObjects::setFailed(ObjectState& object) {
   io_.index().disownUnsynced();
   spdlog::critical(
       "{}: object {}: writes may have been lost; modifications and syncs of this object are "
-      "refused until the server restarts",
+      "refused until it is replaced or repaired, or the server restarts",
       io_.name(), objectIdHex(object.id));
   if (failedCount_ <= limits_.failedObjects || io_.index().givenUp()) return;
   spdlog::critical(

@@ -118,6 +118,7 @@ Task<Status> ObjectCache::load(ObjectState& object) {
     io_.index().giveUp();
     fd = co_await io_.disk().openFile(path, O_RDONLY);
   }
+  object.hasOpenFailed = false;
   if (fd == -ENOENT) {
     auto found = io_.reader().find(object.id);
     if (!found && found.error() == Errno(ENOENT) &&
@@ -137,6 +138,7 @@ Task<Status> ObjectCache::load(ObjectState& object) {
   if (fd < 0 || fstat(fd, &attributes) != 0) {
     int error = fd < 0 ? -fd : errno;
     if (fd >= 0) close(fd);
+    object.hasOpenFailed = true;
     spdlog::error("{}: cannot open object {}: {}", io_.name(), objectIdHex(object.id),
                   strerror(error));
     co_return Errno(error == EMFILE || error == ENFILE || error == ENOMEM ? error : EIO);

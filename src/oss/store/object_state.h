@@ -32,6 +32,7 @@ struct ObjectState {
   BlockSet marked;             // in the index, as changed
   uint32_t marks = 0;          // commits that have added to it
   uint64_t atRestBlocks = 0;   // there, with sums
+  bool hasOpenFailed = false;  // in the last attempt to load it; a missing file does not count
   bool changedHere = false;    // since its last flush, by this process
   bool entryUnsynced = false;  // the file's name may not survive a power cut yet
   bool cleaning = false;       // by the background cleaner

@@ -184,10 +184,13 @@ class ObjectStore {
   bool isUnverified(ObjectId id) { return io_.reader().isUnverified(id); }
   // Makes it dirty instead, so that all its blocks are unproven. Other objects stay as they are.
   Task<Status> acceptUnverified(ObjectId id);
+  // False if an error other than ENOENT keeps the file from being opened. Other calls return EIO
+  // for that, although the object may be intact.
+  Task<bool> canOpen(ObjectId id);
   // EIO if the object cannot be loaded, or some of its stored checksums cannot be decoded.
   Task<Status> checkRecord(ObjectId id);
   // Removes the record and keeps the file, whose size and checksums then count. The caller must
-  // verify the data. EIO: the page cache may still have writes that the disk has lost.
+  // verify the data, after evictPages(): the page cache may have writes that the disk has lost.
   Task<Status> dropRecord(ObjectId id);
   // A sync has failed. The object then takes no changes until it is discarded or loses its record.
   bool hasLostWrites(ObjectId id);

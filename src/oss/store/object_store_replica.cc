@@ -7,7 +7,6 @@
 #include <cstring>
 
 #include "base/status_of.h"
-#include "oss/loop/cached_range.h"
 #include "oss/store/object_store.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -26,6 +25,13 @@ Task<Status> ObjectStore::acceptUnverified(ObjectId id) {
   co_return status;
 }
 
+Task<bool> ObjectStore::canOpen(ObjectId id) {
+  const Pin object(cache_, id);
+  if (isLost(*object)) co_return true;
+  const Status loaded = co_await cache_.ensureLoaded(*object, OnSizeConflict::kLoad);
+  co_return loaded.errnoOrZero() != EIO || !object->hasOpenFailed;
+}
+
 Task<Status> ObjectStore::checkRecord(ObjectId id) {
   const Pin object(cache_, id);
   if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
@@ -38,15 +44,7 @@ Task<Status> ObjectStore::dropRecord(ObjectId id) {
   co_await object->loading.acquire();
   co_await object->flushing.acquire();
   Status status = Done{};
-  if (object->failed) {
-    // The kernel keeps the pages that it could not write, and they would pass the verification.
-    const std::function<int()> evict = [file = object->fd, sizeBytes = object->sizeBytes] {
-      return static_cast<int>(evictFromCache(file, sizeBytes, SparseFiles::kInclude));
-    };
-    const auto eviction = static_cast<Eviction>(co_await io_.disk().call(evict));
-    if (eviction == Eviction::kUncertain) status = Errno(EIO);
-  }
-  if (status && !io_.index().givenUp()) {
+  if (!io_.index().givenUp()) {
     status = co_await io_.commit(
         {.kind = IndexChange::Kind::kRemove, .object = id, .dropEnd = ~uint64_t{0}});
     if (status) syncer_.unloadHeld(*object, Object::Presence::kUnknown);

@@ -17,11 +17,13 @@ namespace trainfs::oss::groups_test {
 
 namespace {
 
-// Fails one kind of operation for as long as `error` is not 0.
+// Fails one kind of operation for as long as `error` is not 0. While reads fail, the whole disk
+// does.
 class FaultyQueue final : public DiskQueue {
  public:
   FaultyQueue(Reactor& reactor, uint8_t opcode, const int& error)
       : DiskQueue(reactor), opcode_(opcode), error_(error) {}
+  Task<bool> isReadable() override { co_return opcode_ != IORING_OP_READ || error_ == 0; }
 
  private:
   Task<int> submit(io_uring_sqe entry) override {
@@ -67,8 +69,8 @@ std::string pinFile(const GroupFixture& f, uint32_t i) {
 
 }  // namespace
 
-TEST_CASE("a fragment with the last copy of a block outlasts a passing fault", "[oss][parity]") {
-  const auto opcode = GENERATE(as<uint8_t>(), IORING_OP_FSYNC, IORING_OP_OPENAT);
+TEST_CASE("a fragment with the last copy of a block outlasts a transient error", "[oss][parity]") {
+  const auto opcode = GENERATE(as<uint8_t>(), IORING_OP_FSYNC, IORING_OP_OPENAT, IORING_OP_READ);
   int error = GENERATE(ENOSPC, EACCES, EIO);
   const bool isShort = GENERATE(false, true);
   CAPTURE(opcode, error, isShort);
@@ -87,6 +89,35 @@ TEST_CASE("a fragment with the last copy of a block outlasts a passing fault", "
   error = 0;
   CHECK(f.repair(0).ok());
   CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("a fragment that cannot be opened keeps the only checksums of its blocks",
+          "[oss][parity]") {
+  int error = EACCES;
+  GroupFixture f;
+  f.sealAll();
+  for (const uint32_t i : {4, 5}) f.destroy(i);
+  failOperations(f, 0, IORING_OP_OPENAT, error);
+  CHECK(f.repair(0).errnoOrZero() == EROFS);
+  error = 0;
+  (void)f.repair(0);
+  CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("a syncing member does not resign for a needed file that it cannot open",
+          "[oss][parity]") {
+  int error = EACCES;
+  GroupFixture f;
+  f.sealAll();
+  corruptTwoOthers(f);
+  failOperations(f, 0, IORING_OP_OPENAT, error);
+  f.setState({0}, MemberState::kSyncing);
+  const ChainEpochPtr epoch = f.holder(0).board.epochs().at(0);
+  f.runUntil([&] { return epoch->ended || epoch->objectsStuck > 0; });
+  error = 0;
+  f.runUntil([&] { return epoch->ended || epoch->objectsDone > 0; });
+  CHECK_FALSE(epoch->ended);
+  CHECK(f.hasRightFile(0));
 }
 
 TEST_CASE("a fragment whose sync has failed gets a new file if the others have all its blocks",
