@@ -339,8 +339,11 @@ void KernelMount::stop() {
   // Closing the device is not enough: a notification that waits for a request keeps it open.
   if (abortFile_) abortConnection(abortFile_);
   mount_.invalidator().setSession(nullptr);
-  // Without an abort, only the replies to those requests end it.
-  while (!abortFile_ && mount_.invalidator().pages().isNotifying()) {
+  // Without an abort, such a notification returns only after the reply to its request. The
+  // write-back of a mapping is not among the requests in flight, so this needs a limit.
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(2);
+  while (!abortFile_ && mount_.invalidator().pages().isNotifying() &&
+         std::chrono::steady_clock::now() < end) {
     for (const auto& each : mount_.inFlight().all())
       if (const auto request = each.lock()) request->timeOut();
     std::this_thread::sleep_for(std::chrono::milliseconds(1));

@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <future>
 #include <memory>
 #include <optional>
@@ -31,7 +32,7 @@ bool logDropped(FuseMount& mount) {
   return !lines.empty();
 }
 
-// False: it was forced to give up.
+// False: a force has cancelled the wait.
 bool pollUnlessForced(const std::function<bool()>& isDone, const WaitForForce& waitForForce) {
   using namespace std::chrono_literals;
   auto nextWarning = Clock::now() + 2s;
@@ -51,27 +52,22 @@ bool collectDirtyPages(FuseMount& mount, const KernelMount& kernel,
                        const WaitForForce& waitForForce) {
   using enum PageUse::WriteBack;
   PageInvalidator& pages = mount.invalidator().pages();
-  const auto start = [&pages] {
-    const auto state = std::make_shared<std::promise<PageUse::WriteBack>>();
-    auto result = state->get_future();
-    pages.writeBackMappings([state](PageUse::WriteBack found) { state->set_value(found); });
-    return result;
-  };
-  auto pass = start();
-  auto state = kStuck;
-  std::optional<Clock::time_point> flowsSince;
-  const auto isOver = [&] {
-    if (!kernel.isConnected()) return true;
-    if (pass.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
-    state = pass.get();
-    if (state == kStuck) flowsSince.reset();
-    if (state == kFlowing && !flowsSince) flowsSince = Clock::now();
-    if (state == kIdle || (flowsSince && Clock::now() - *flowsSince > kFlowTimeout)) return true;
-    pass = start();
-    return false;
-  };
+  const auto outcome = std::make_shared<std::atomic<PageUse::WriteBack>>(kStuck);
+  pages.writeBackMappings(
+      [waiting = std::weak_ptr(outcome),
+       flowsSince = std::optional<Clock::time_point>()](PageUse::WriteBack state) mutable {
+        const auto result = waiting.lock();
+        if (!result) return false;
+        if (state == kStuck) flowsSince.reset();
+        if (state == kFlowing && !flowsSince) flowsSince = Clock::now();
+        if (state != kIdle && (!flowsSince || Clock::now() - *flowsSince < kFlowTimeout))
+          return true;
+        *result = state;
+        return false;
+      });
+  const auto isOver = [&] { return *outcome != kStuck || !kernel.isConnected(); };
   const bool isCollected =
-      pollUnlessForced(isOver, waitForForce) && state == kIdle && kernel.isConnected();
+      pollUnlessForced(isOver, waitForForce) && *outcome == kIdle && kernel.isConnected();
   // The connection also ends when its last user has closed its files.
   if (isCollected || pages.filesToWriteBack().empty()) return true;
   spdlog::error("dropped at unmount: {}", UnmountRequests::kDirtyPages);

@@ -351,7 +351,7 @@ bool ServingProcess::leaveKernel(const WaitForForce& waitForForce) {
     // A container's grace period may be over before the users of the mount have left.
     suspendQueueing(fuse_->client());
     sendUnsent(fuse_->client(), [] {});
-    fuse_->invalidator().pages().writeBackMappings([](PageUse::WriteBack) {});
+    fuse_->invalidator().pages().writeBackMappings([](PageUse::WriteBack) { return false; });
     kernel_->detach(kDetachTimeout);
     if (!waitFor({*ended_}, kUsersTimeout)) {
       spdlog::warn("{} is still in use; the processes that use it will get ENOTCONN",

@@ -67,16 +67,22 @@ void UnmountRequests::force(const RequestPtr& request, size_t size) {
   const auto reply = onlyOnce([this, request, size, hasAllPages] {
     describeUnsent(client_, request->mount().toldDirectories().names(),
                    [request, size, lacksPages = !*hasAllPages](std::vector<std::string> lines) {
-                     if (lacksPages) lines.emplace_back(kDirtyPages);
+                     if (lacksPages) {
+                       lines.insert(lines.begin(), kDirtyPages);  // The list may be cut.
+                       spdlog::error("dropped at unmount: {}", kDirtyPages);
+                     }
                      request->xattr(joinChanges(lines), size);
                    });
   });
   client_.alarms().after(kForcedDrainTimeout, reply);
   startDrain([] {});  // The other changes must not wait for the pages.
   request->mount().invalidator().pages().writeBackMappings(
-      [this, reply, hasAllPages](PageUse::WriteBack state) {
-        *hasAllPages = state == PageUse::WriteBack::kIdle;
+      [this, reply, hasAllPages,
+       end = Clock::now() + kForcedDrainTimeout](PageUse::WriteBack state) {
+        if (state != PageUse::WriteBack::kIdle) return Clock::now() < end;
+        *hasAllPages = true;
         startDrain(reply);
+        return false;
       });
 }
 

@@ -17,7 +17,7 @@ namespace trainfs::client {
 
 namespace {
 
-constexpr std::chrono::milliseconds kTick{2};
+constexpr std::chrono::milliseconds kTick{2}, kWriteBackPause{20};
 constexpr int kQuietTicks = 25;  // then the supervisor sleeps until the next task
 constexpr size_t kIdleWorkersMax = 2;
 // Without /proc, a notification counts as blocked after this time.
@@ -93,7 +93,7 @@ void PageInvalidator::extend(InodeId inode, uint64_t sizeBytes, Completion done)
   add({inode, {0, sizeBytes}, true, std::move(done)});
 }
 
-void PageInvalidator::writeBackMappings(std::function<void(PageUse::WriteBack)> done) {
+void PageInvalidator::writeBackMappings(AfterWriteBack repeats) {
   const auto files = filesToWriteBack();
   const auto worstState = [files] {
     auto worst = PageUse::WriteBack::kIdle;
@@ -102,8 +102,9 @@ void PageInvalidator::writeBackMappings(std::function<void(PageUse::WriteBack)> 
   };
   // An earlier invalidation that is blocked makes this one do nothing.
   const Completion completion =
-      makeWaiter([worstState, before = worstState(), done = std::move(done)] {
-        done(std::max(before, worstState()));
+      makeWaiter([this, worstState, before = worstState(), repeats]() mutable {
+        if (repeats(std::max(before, worstState())))
+          completions_.after(kWriteBackPause, [this, repeats] { writeBackMappings(repeats); });
       });
   for (const auto& file : files) invalidate(file.first, kAllPages, completion);
 }

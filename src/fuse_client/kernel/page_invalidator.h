@@ -52,8 +52,10 @@ class PageInvalidator {
   void invalidate(InodeId inode, FileRange range, Completion done);
   void extend(InodeId inode, uint64_t sizeBytes, Completion done);
   // Makes the kernel pass the dirty pages of all mappings to the client, by invalidating their
-  // files. Unless `done` gets kIdle, it may still have some.
-  void writeBackMappings(std::function<void(PageUse::WriteBack)> done);
+  // files. Unless `repeats` gets kIdle, the kernel may still have some. It does all that again for
+  // as long as `repeats` returns true.
+  using AfterWriteBack = std::function<bool(PageUse::WriteBack)>;
+  void writeBackMappings(AfterWriteBack repeats);
   bool isNotifying();  // a thread is in the kernel, also if nothing waits for it any more
 
  private:

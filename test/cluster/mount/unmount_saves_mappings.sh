@@ -115,11 +115,14 @@ blocked_write() {
 }
 
 # As in a user namespace, the client cannot abort its connection.
-blocked_write_without_abort() {
+without_abort() {
   local fsopen=430 # on every architecture
   REFUSED_SYSCALL=$fsopen python3 "$ROOT/test/lib/preload/without_io_uring.py" "$ROOT/tools/minicluster" remount "$cluster" "$mnt"
   log_has "may hang if this client is killed" || fail "the client can still abort its connection"
   supervisor=$(mount_detail "$mnt" supervisor_pid)
+}
+blocked_write_without_abort() {
+  without_abort
   blocked_write
 }
 
