@@ -412,6 +412,7 @@ TEST_CASE("a file is recalled if its dead writer had lost the release and was re
   t.a.reclaim = Reclaim{.delegations = {{kRootInode, t.file}}};
   t.a.resume({});
   REQUIRE(writersOf(*t.fixture.store.snapshot(), t.file) == std::vector<SessionId>{{t.b.id}});
+  REQUIRE(t.ost.registerOst() == 0);
   t.a.notes->recalls.clear();
   t.b.disconnect();
   t.pass(65, &t.b);
