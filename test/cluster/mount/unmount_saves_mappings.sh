@@ -13,7 +13,7 @@ cluster_without all # No other server may stand in for one that is down.
 . "$ROOT/test/lib/harness/side_by_side.sh"
 
 # The client answers the write-back of 4,096 pages from memory while the OST is down. Further pages stay in the kernel.
-few_pages=3 many_pages=5000
+few_pages=3 many_pages=4300
 
 log_has() { grep -qF "$1" "$cluster/log/client0.log"; }
 client_waits() { until_true 60 log_has "waiting for the servers to take"; }
@@ -21,23 +21,35 @@ client_ends() { until_true 120 have_exited "$supervisor"; }
 is_detached() { ! grep -q " $mnt " /proc/self/mounts; }
 has_stores() { cmp data "$other/mapped"; }
 
-# map PAGES [again]: a process maps a file, and stays. It copies `data` into the mapping when `store` tells it to.
-# With `again`, it never stops.
+# map PAGES [again]: a process maps a file, and stays. It stores into that many pages when `store` tells it to, and with
+# `again` it never stops. No two are adjacent, so each takes a write of its own, whenever the kernel writes them back.
 map() {
-  head -c $(($1 * $(getconf PAGESIZE))) /dev/urandom >data
-  truncate -r data "$mnt/mapped"
-  python3 - "$mnt/mapped" "${2:-once}" <<'END' &
-import mmap, signal, sys
+  local bdi
+  bdi=/sys/class/bdi/$(mountpoint -d "$mnt")
+  # Otherwise the kernel could block the process until the OST takes its first pages.
+  echo 100 >"$bdi/max_ratio"
+  echo 2 >"$bdi/min_ratio" # The sum over all mounts of the machine must stay below 100.
+  python3 - "$mnt/mapped" "$1" "${2:-once}" <<'END' &
+import mmap, os, signal, sys
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
-with open(sys.argv[1], "r+b") as file, open("data", "rb") as data:
+page, count = os.urandom(mmap.PAGESIZE), int(sys.argv[2])
+with open("data", "wb") as data:
+    data.write((page + bytes(len(page))) * count)
+with open(sys.argv[1], "w+b") as file:
+    file.truncate(2 * count * len(page))
     pages = mmap.mmap(file.fileno(), 0)
-    assert not any(pages[:])
+    assert pages[:] == bytes(len(pages))
+
+    def store():
+        for offset in range(0, len(pages), 2 * len(page)):
+            pages[offset:offset + len(page)] = page
+
     open("is-mapped", "w").close()
     signal.sigwait([signal.SIGUSR1])
-    stored = pages[:] = data.read()
+    store()
     open("has-stored", "w").close()
-    while sys.argv[2] == "again":
-        pages[:] = stored
+    while sys.argv[3] == "again":
+        store()
     signal.pause()
 END
   mapper=$!
@@ -90,8 +102,8 @@ stores_for_ever() {
 # The kernel has begun the write-back itself, so before Linux 6.16 the pages count as clean.
 pages_in_write_back() {
   map $many_pages
-  store
   minicluster kill ost0
+  store
   sync "$mnt/mapped" 2>/dev/null &
   kill "$supervisor"
   client_waits
@@ -103,15 +115,15 @@ pages_in_write_back() {
 # A write holds the lock of its page, and nothing is unsent.
 blocked_write() {
   until_true 60 caching "$mnt" # Otherwise the write bypasses the page cache.
-  exec 5<>"$mnt/file"
+  : >"$mnt/file"
   minicluster kill ost0
-  dd if=/dev/zero bs=100 count=1 status=none >&5 2>/dev/null &
+  # Only the writer has the file open: on older kernels, each close waits for the write.
+  dd if=/dev/zero bs=100 count=1 status=none 1<>"$mnt/file" 2>/dev/null &
   local writer=$!
-  until_true 60 grep -q fuse "/proc/$writer/stack"
+  until_true 60 grep -qE "fuse_(perform_write|file_write)" "/proc/$writer/stack"
   kill "$supervisor"
   client_ends
   ! wait $writer || fail "a write that no server has answered succeeded"
-  exec 5>&-
 }
 
 # As in a user namespace, the client cannot abort its connection.
@@ -128,10 +140,10 @@ blocked_write_without_abort() {
 
 aborted_while_waiting() {
   local connection
-  connection=$(stat -c %Ld "$mnt")
+  connection=$(mountpoint -d "$mnt" | cut -d : -f 2)
   map $many_pages
-  store
   minicluster kill ost0
+  store
   kill "$supervisor"
   client_waits
   mkdir connections
@@ -145,8 +157,8 @@ aborted_while_waiting() {
 
 waits_for_ost() { # PAGES
   map "$1"
-  store
   minicluster kill ost0
+  store
   kill "$supervisor"
   client_waits
   minicluster start ost0
@@ -158,8 +170,8 @@ many_pages_wait() { waits_for_ost $many_pages; }
 
 forced_by_signal() {
   map $many_pages
-  store
   minicluster kill ost0
+  store
   kill "$supervisor"
   client_waits
   kill -USR1 "$supervisor"
