@@ -99,6 +99,7 @@ Errno FragmentRepair::postponed() const {
       "its "
       "blocks; it stays as it is; check this OST's disk",
       member_.name, chainName(group_), objectIdHex(fragment_));
+  member_.board.noteCorrupt(fragment_);
   return Errno(epoch_.serves() ? EROFS : EAGAIN);
 }
 
@@ -281,7 +282,7 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
       std::ranges::fill(std::span(window).subspan(i * kBlockBytes, kBlockBytes), kCorruptFiller);
   const auto own = co_await readOwnBlocks(table, first, keepsFile_ ? wanted & ~got : 0, window);
   if (!own) co_return own.error();
-  got |= *own;
+  got |= own->confirmed;
   if (got != wanted && sources_.awaitsMember()) co_return Errno(EAGAIN);
   // Only a decoding can tell whether parity is right, and each decoding checks it.
   const auto unchecked = co_await keptBlocks(table, first, isData() ? 0 : wanted & ~got);
@@ -303,6 +304,12 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
     const bool isKnown = isData() && !table.isUnconfirmed(epoch_.fragment, first + i) &&
                          !table.isHole(epoch_.fragment, first + i);
     checksums.at(i) = isKnown ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
+    if (!hasBlock(own->unreadable, i)) continue;
+    // The sector may become readable again.
+    wanted &= ~(1U << i);
+    const Status stored = co_await member_.store.setChecksum(fragment_, first + i, checksums.at(i),
+                                                             Admission(epoch_.ended));
+    if (!stored) co_return localFailure(stored.error());
   }
   while (wanted != 0) {
     const int index = std::countr_zero(wanted), count = std::countr_one(wanted >> index);

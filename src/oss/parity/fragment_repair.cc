@@ -115,27 +115,25 @@ void FragmentRepair::noteLost(uint64_t block) {
                 member_.name, chainName(group_), objectIdHex(fragment_), block);
 }
 
-// Reads the file's bytes, whatever checksums the index has for them. The caller overwrites a block
-// that is unreadable, so EIO needs two failures on a disk that can read other data.
+// Reads the file's bytes, whatever checksums the index has for them. EIO: they are unreadable,
+// although the disk can read other data.
 Task<Result<ObjectStore::Slice>> FragmentRepair::readOwn(FileRange bytes,
                                                          std::span<std::byte> room) {
-  for (int failures = 0; failures < 2; ++failures) {
-    auto slice = co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kCopied);
-    if (slice) co_return slice;
-    if (slice.error() != Errno(EIO)) co_return localFailure(slice.error());
-    if (!co_await member_.store.disk().isReadable()) co_return Errno(EAGAIN);
-    if (!co_await member_.store.canOpen(fragment_)) co_return Errno(EAGAIN);
-  }
+  auto slice = co_await member_.store.read(fragment_, bytes, room, ObjectStore::Reading::kCopied);
+  if (slice) co_return slice;
+  if (slice.error() != Errno(EIO)) co_return localFailure(slice.error());
+  if (!co_await member_.store.disk().isReadable()) co_return Errno(EAGAIN);
+  if (!co_await member_.store.canOpen(fragment_)) co_return Errno(EAGAIN);
   co_return Errno(EIO);
 }
 
-// Copies the wanted blocks of the file to `window`, whatever checksums the index has for them.
-// Returns those that the table or the parity confirms. The place of an unreadable block stays as it
-// is.
-Task<Result<BlockMask>> FragmentRepair::readOwnBlocks(const ChecksumTable& table, uint64_t first,
-                                                      BlockMask wanted,
-                                                      std::span<std::byte> window) {
-  BlockMask confirmed = 0;
+// Copies the wanted blocks of the file to `window`, whatever checksums the index has for them. The
+// place of an unreadable block stays as it is.
+Task<Result<FragmentRepair::OwnBlocks>> FragmentRepair::readOwnBlocks(const ChecksumTable& table,
+                                                                      uint64_t first,
+                                                                      BlockMask wanted,
+                                                                      std::span<std::byte> window) {
+  OwnBlocks own{.unreadable = wanted};
   std::vector<std::byte> room(wanted == 0 ? 0 : kBlockBytes);
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
     if (!hasBlock(wanted, i)) continue;
@@ -143,15 +141,16 @@ Task<Result<BlockMask>> FragmentRepair::readOwnBlocks(const ChecksumTable& table
     const auto slice = co_await readOwn(bytes, room);
     if (!slice && slice.error() != Errno(EIO)) co_return slice.error();
     if (!slice || slice->data.size() != kBlockBytes) continue;
+    own.unreadable &= ~(1U << i);
     std::ranges::copy(slice->data, &window[i * kBlockBytes]);
     if (!isData()) continue;
     const uint64_t checksum = parity::contentChecksum(room.data());
     bool isRight = table.confirms(epoch_.fragment, first + i, checksum);
     if (!isRight)
       isRight = co_await sources_.parityConfirms(table, epoch_.fragment, first + i, checksum);
-    if (isRight) confirmed |= 1U << i;
+    if (isRight) own.confirmed |= 1U << i;
   }
-  co_return confirmed;
+  co_return own;
 }
 
 Task<Result<bool>> FragmentRepair::rebuild() {
@@ -343,7 +342,7 @@ Task<Status> FragmentRepair::repairUnits(uint64_t first, BlockMask wanted) {
   if (!own) co_return own.error();
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
     if (!hasBlock(wanted, i)) continue;
-    if (hasBlock(got | *own, i)) {
+    if (hasBlock(got | own->confirmed, i)) {
       const auto data = std::span(window).subspan(i * kBlockBytes, kBlockBytes);
       if (auto status = co_await restore(first + i, data); !status) co_return status;
       continue;

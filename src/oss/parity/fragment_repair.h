@@ -41,6 +41,11 @@ class FragmentRepair {
   Task<Result<bool>> compare();
 
  private:
+  struct OwnBlocks {
+    BlockMask confirmed = 0;  // by the table or the parity
+    BlockMask unreadable = 0;
+  };
+
   Status mayContinue() const;
   bool isData() const { return epoch_.fragment < codeOf(group_).data; }
   uint64_t lengthBytes() const { return sources_.shape().lengthBytes(epoch_.fragment); }
@@ -54,7 +59,7 @@ class FragmentRepair {
   Task<Result<bool>> conclude(bool hasCheckedAll);
   void noteLost(uint64_t block);
   Task<Result<ObjectStore::Slice>> readOwn(FileRange bytes, std::span<std::byte> room);
-  Task<Result<BlockMask>> readOwnBlocks(const ChecksumTable& table, uint64_t first,
+  Task<Result<OwnBlocks>> readOwnBlocks(const ChecksumTable& table, uint64_t first,
                                         BlockMask wanted, std::span<std::byte> window);
   Task<Result<std::vector<uint64_t>>> chooseTablePart(const ChecksumTable& table, uint64_t part);
 

@@ -55,6 +55,23 @@ Task<Status> ObjectStore::dropRecord(ObjectId id) {
   co_return status;
 }
 
+Task<Status> ObjectStore::setChecksum(ObjectId id, uint64_t block, uint64_t checksum,
+                                      Admission admission) {
+  const Pin object(cache_, id);
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
+  const BlockRange blocks{.first = block, .end = block + 1};
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, blocks);
+  const FileRange range{block * kBlockBytes, kBlockBytes};
+  if (object->missing() || range.endBytes() > object->sizeBytes) co_return Errno(EIO);
+  if (auto status = co_await syncer_.beginChange(*object, admission, blocks); !status)
+    co_return status;
+  if (auto status = checksums_.ensureChunks(*object, blocks.first, blocks.end); !status)
+    co_return status;
+  object->sums.wrote(range, &checksum, object->sizeBytes, object->sizeBytes);
+  dirty_.noteChanged(*object);
+  co_return Done{};
+}
+
 bool ObjectStore::hasLostWrites(ObjectId id) {
   const Pin object(cache_, id);
   return object->failed;

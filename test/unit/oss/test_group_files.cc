@@ -35,6 +35,20 @@ class FaultyQueue final : public DiskQueue {
   const int& error_;
 };
 
+// Reads of a file's first byte fail for as long as `isBad` is true.
+class BadSectorQueue final : public DiskQueue {
+ public:
+  BadSectorQueue(Reactor& reactor, const bool& isBad) : DiskQueue(reactor), isBad_(isBad) {}
+
+ private:
+  Task<int> submit(io_uring_sqe entry) override {
+    if (entry.opcode == IORING_OP_READ && entry.off == 0 && isBad_) co_return -EIO;
+    co_return co_await DiskQueue::submit(entry);
+  }
+
+  const bool& isBad_;
+};
+
 // The member restarts, so that it has to open its file.
 void failOperations(GroupFixture& f, uint32_t i, uint8_t opcode, const int& error) {
   f.restart(i);
@@ -89,6 +103,28 @@ TEST_CASE("a fragment with the last copy of a block outlasts a transient error",
   error = 0;
   CHECK(f.repair(0).ok());
   CHECK(f.readsRight(0, 0));
+}
+
+TEST_CASE("a rebuild leaves an unreadable last copy of a block as it is", "[oss][parity]") {
+  const bool isShort = GENERATE(false, true);
+  CAPTURE(isShort);
+  bool isBad = true;
+  GroupFixture f;
+  f.sealAll();
+  if (isShort)
+    std::filesystem::resize_file(f.pathOf(0), (4 * kBlockBytes) + 1);
+  else
+    f.corruptRecord(0);
+  corruptTwoOthers(f);
+  f.restart(0);
+  f.holder(0).store.setDisk(std::make_unique<BadSectorQueue>(f.reactor(), isBad));
+  CHECK(f.repair(0).errnoOrZero() == EIO);
+  CHECK(f.readBlock(0, 0).errnoOrZero() == EIO);
+  CHECK(f.readBlock(0, 5).ok());
+  isBad = false;
+  f.restart(0);
+  CHECK(f.readsRight(0, 0));
+  for (const uint32_t i : {1, 2}) CHECK(f.repair(i).ok());
 }
 
 TEST_CASE("a fragment that cannot be opened keeps the only checksums of its blocks",
