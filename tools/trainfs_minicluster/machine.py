@@ -162,15 +162,18 @@ def namespaces_of(process: str = "self") -> str:
     return ",".join(os.readlink(f"/proc/{process}/ns/{kind}") for kind in ("mnt", "net"))
 
 
-def roots_on_this_network() -> dict[str, str]:
-    """Maps the namespaces_of() processes that share our ports to a path that shows their mounts."""
-    network = os.readlink("/proc/self/ns/net")
+def is_on_this_network(namespaces: str) -> bool:
+    """Returns whether processes with these namespaces_of() share our ports."""
+    return namespaces.endswith(os.readlink("/proc/self/ns/net"))
+
+
+def namespace_roots() -> dict[str, str]:
+    """Maps the namespaces_of() all processes to a path that shows their mounts."""
     roots: dict[str, str] = {}
     # The oldest process of a namespace is the least likely to exit before the path is used.
     for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=lambda pid: int(start_time(int(pid)) or 0)):
         with contextlib.suppress(OSError):
-            if (namespaces := namespaces_of(pid)).endswith(network):
-                roots.setdefault(namespaces, f"/proc/{pid}/root")
+            roots.setdefault(namespaces_of(pid), f"/proc/{pid}/root")
     return {**roots, namespaces_of(): ""}
 
 
