@@ -16,7 +16,7 @@ namespace trainfs::oss {
 
 namespace {
 
-constexpr size_t kAddedCorruptMax = 1024;
+constexpr size_t kAddedCorruptMax = 16384;
 
 ScrubStatus withCorrupt(ScrubStatus status, const std::vector<ObjectId>& objects) {
   for (const ObjectId& object : objects) {
@@ -62,12 +62,10 @@ ScrubStatus Scrubber::status() const {
 
 void Scrubber::addCorrupt(const std::vector<ObjectId>& objects) {
   const MutexLock lock(mutex_);
-  if (!record_.status.running) {
-    record_.status = withCorrupt(record_.status, objects);
-    return;
-  }
   for (const ObjectId& object : objects)
-    if (added_.size() < kAddedCorruptMax) added_.push_back(object);
+    if (noted_.size() < kAddedCorruptMax && noted_.insert(object).second) added_.push_back(object);
+  if (!record_.status.running)
+    record_.status = withCorrupt(record_.status, std::exchange(added_, {}));
 }
 
 void Scrubber::run(const std::stop_token& stop) {
@@ -100,6 +98,7 @@ ScrubRecord Scrubber::snapshot() const {
 }
 
 void Scrubber::beginPass() {
+  noted_.clear();
   record_ = {.status = {.running = true,
                         .startedSeconds = nowSeconds(),
                         .finishedSeconds = record_.status.finishedSeconds},

@@ -9,6 +9,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -35,7 +36,8 @@ class Scrubber {
   // Starts a pass, unless one is running. status().running is true when it returns.
   void start();
   ScrubStatus status() const;
-  // Counts objects that were found corrupt in another way, until the next pass begins.
+  // Counts objects that were found corrupt in another way, until the next pass begins. Each counts
+  // once. Beyond 16,384, only a pass finds them.
   void addCorrupt(const std::vector<ObjectId>& objects);
 
  private:
@@ -70,6 +72,7 @@ class Scrubber {
   std::condition_variable_any wake_;
   ScrubRecord record_ GUARDED_BY(mutex_);
   std::vector<ObjectId> added_ GUARDED_BY(mutex_);  // during this pass, which owns record_.status
+  std::set<ObjectId> noted_ GUARDED_BY(mutex_);     // added since the last pass began
   uint64_t intervalSeconds_ GUARDED_BY(mutex_) = 0;
   bool enabled_ GUARDED_BY(mutex_) = false;
   std::jthread thread_;  // last: it uses the rest

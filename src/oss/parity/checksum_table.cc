@@ -116,6 +116,12 @@ bool ChecksumTable::isUnconfirmed(uint32_t fragment, uint64_t block) const {
   return unconfirmed_[wordOf(fragment, block)];
 }
 
+bool ChecksumTable::hasUnconfirmed(uint64_t part) const {
+  for (size_t i = 0; i < this->part(part).size(); ++i)
+    if (unconfirmed_[(part * kSegmentBlocks) + i]) return true;
+  return false;
+}
+
 void ChecksumTable::overrule(uint32_t fragment, uint64_t block, uint64_t checksum) {
   const size_t word = wordOf(fragment, block);
   words_[word] = checksum;

@@ -55,6 +55,7 @@ class ChecksumTable {
 
   // One table is the only witness of this checksum, and that table may be corrupt.
   bool isUnconfirmed(uint32_t fragment, uint64_t block) const;
+  bool hasUnconfirmed(uint64_t part) const;
   // Sets a checksum that is known to be right.
   void overrule(uint32_t fragment, uint64_t block, uint64_t checksum);
   // What the vote has left open: for each table, this one with its gaps filled from that one. Only

@@ -96,8 +96,7 @@ Task<Status> FragmentRepair::prepareFile(bool isSealed) {
 Errno FragmentRepair::postponed() const {
   spdlog::error(
       "{}: group {}: fragment {} cannot be used, and the other fragments cannot reconstruct all "
-      "its "
-      "blocks; it stays as it is; check this OST's disk",
+      "its blocks; it stays as it is; check this OST's disk",
       member_.name, chainName(group_), objectIdHex(fragment_));
   member_.board.noteCorrupt(fragment_);
   return Errno(epoch_.serves() ? EROFS : EAGAIN);
@@ -212,7 +211,7 @@ Task<Status> FragmentRepair::writeSegment(BlockRange segment) {
   if (keepsFile_) {
     auto found = co_await member_.store.contentChecksums(fragment_, segment);
     if (!found && found.error() != Errno(EIO)) co_return localFailure(found.error());
-    // An unreadable sector has no checksum to offer, and is overwritten like any wrong block.
+    // An unreadable sector has no checksum to offer, so each block may have data.
     own = found ? *found : std::vector<uint64_t>(segment.end - segment.first, kUnknownChecksum);
   }
   Permits finished(member_.reactor, 0);
@@ -277,13 +276,16 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
   std::vector<std::byte> window(kFragmentWindowBlocks * kBlockBytes);
   BlockMask got = co_await sources_.recover(table, first, wanted, window);
   if (auto status = mayContinue(); !status) co_return status;
-  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i)
-    if (hasBlock(wanted & ~got, i))
-      std::ranges::fill(std::span(window).subspan(i * kBlockBytes, kBlockBytes), kCorruptFiller);
   const auto own = co_await readOwnBlocks(table, first, keepsFile_ ? wanted & ~got : 0, window);
   if (!own) co_return own.error();
   got |= own->confirmed;
   if (got != wanted && sources_.awaitsMember()) co_return Errno(EAGAIN);
+  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+    if (!hasBlock(own->unreadable, i)) continue;
+    noteLost(first + i);
+    if (auto status = co_await keepUnreadable(table, first + i); !status) co_return status;
+  }
+  wanted &= ~own->unreadable;
   // Only a decoding can tell whether parity is right, and each decoding checks it.
   const auto unchecked = co_await keptBlocks(table, first, isData() ? 0 : wanted & ~got);
   if (!unchecked) co_return unchecked.error();
@@ -299,17 +301,8 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
       continue;
     }
     noteLost(first + i);
-    // The other members take this checksum for a witness, so it must not repeat a single table. A
-    // repair would take that of a hole as the permission to write zeros.
-    const bool isKnown = isData() && !table.isUnconfirmed(epoch_.fragment, first + i) &&
-                         !table.isHole(epoch_.fragment, first + i);
-    checksums.at(i) = isKnown ? table.at(first + i)[epoch_.fragment] : kUnknownChecksum;
-    if (!hasBlock(own->unreadable, i)) continue;
-    // The sector may become readable again.
-    wanted &= ~(1U << i);
-    const Status stored = co_await member_.store.setChecksum(fragment_, first + i, checksums.at(i),
-                                                             Admission(epoch_.ended));
-    if (!stored) co_return localFailure(stored.error());
+    if (!keepsFile_) std::ranges::fill(block, kCorruptFiller);
+    checksums.at(i) = checksumOfLost(table, first + i);
   }
   while (wanted != 0) {
     const int index = std::countr_zero(wanted), count = std::countr_one(wanted >> index);
@@ -318,6 +311,29 @@ Task<Status> FragmentRepair::writeWindow(const ChecksumTable& table, uint64_t fi
       co_return status;
     wanted &= ~(((1U << count) - 1) << index);
   }
+  co_return Done{};
+}
+
+// The other members take this checksum for a witness, so it must not repeat a single table. A
+// repair would take that of a hole as the permission to write zeros.
+uint64_t FragmentRepair::checksumOfLost(const ChecksumTable& table, uint64_t block) const {
+  const bool isKnown = isData() && !table.isUnconfirmed(epoch_.fragment, block) &&
+                       !table.isHole(epoch_.fragment, block);
+  return isKnown ? table.at(block)[epoch_.fragment] : kUnknownChecksum;
+}
+
+// The sector may become readable again, so the block keeps its bytes. It needs a checksum, because
+// the sync cannot compute one. The table has none for a parity fragment, so a stored one stays.
+Task<Status> FragmentRepair::keepUnreadable(const ChecksumTable& table, uint64_t block) {
+  if (!isData()) {
+    const BlockRange range{.first = block, .end = block + 1};
+    const auto stored = co_await member_.store.checksums(fragment_, range);
+    if (stored) co_return Done{};
+    if (stored.error() != Errno(EIO)) co_return localFailure(stored.error());
+  }
+  const Status status = co_await member_.store.setChecksum(
+      fragment_, block, checksumOfLost(table, block), Admission(epoch_.ended));
+  if (!status) co_return localFailure(status.error());
   co_return Done{};
 }
 
@@ -348,6 +364,7 @@ Task<Status> FragmentRepair::writeTable(const ChecksumTable& table) {
     if (words->empty()) {
       if (sources_.awaitsMember()) co_return Errno(EAGAIN);
       noteLost(first + i);
+      if (auto status = co_await keepUnreadable(table, first + i); !status) co_return status;
       continue;
     }
     const auto bytes = std::as_bytes(std::span(*words));

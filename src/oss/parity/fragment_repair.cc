@@ -143,14 +143,19 @@ Task<Result<FragmentRepair::OwnBlocks>> FragmentRepair::readOwnBlocks(const Chec
     if (!slice || slice->data.size() != kBlockBytes) continue;
     own.unreadable &= ~(1U << i);
     std::ranges::copy(slice->data, &window[i * kBlockBytes]);
-    if (!isData()) continue;
-    const uint64_t checksum = parity::contentChecksum(room.data());
-    bool isRight = table.confirms(epoch_.fragment, first + i, checksum);
-    if (!isRight)
-      isRight = co_await sources_.parityConfirms(table, epoch_.fragment, first + i, checksum);
+    const bool isRight = co_await isConfirmed(table, first + i, &window[i * kBlockBytes]);
     if (isRight) own.confirmed |= 1U << i;
   }
   co_return own;
+}
+
+// Whether the table or the other fragments confirm these bytes for that block of this fragment.
+Task<bool> FragmentRepair::isConfirmed(const ChecksumTable& table, uint64_t block,
+                                       const std::byte* data) {
+  if (!isData()) co_return co_await sources_.dataConfirms(table, block, data);
+  const uint64_t checksum = parity::contentChecksum(data);
+  if (table.confirms(epoch_.fragment, block, checksum)) co_return true;
+  co_return co_await sources_.parityConfirms(table, epoch_.fragment, block, checksum);
 }
 
 Task<Result<bool>> FragmentRepair::rebuild() {
@@ -367,7 +372,7 @@ Task<Status> FragmentRepair::repairUnits(uint64_t first, BlockMask wanted) {
 
 // The words to store for that part of the table. If only one other table contradicts this file's,
 // either may be the corrupt one, whatever checksums the index has. A decoding then decides. The
-// result is empty if none succeeds.
+// result is empty if none succeeds, or if this file's is unreadable now.
 Task<Result<std::vector<uint64_t>>> FragmentRepair::chooseTablePart(const ChecksumTable& table,
                                                                     uint64_t part) {
   const auto wordsOf = [part](const ChecksumTable& chosen) {
@@ -378,18 +383,20 @@ Task<Result<std::vector<uint64_t>>> FragmentRepair::chooseTablePart(const Checks
   std::vector<std::byte> room(kBlockBytes);
   const auto slice = co_await readOwn(bytes, room);
   if (!slice && slice.error() != Errno(EIO)) co_return slice.error();
-  if (!slice || slice->data.size() != bytes.lengthBytes) co_return wordsOf(table);
-  std::vector<uint64_t> own(table.part(part).size());
-  std::memcpy(own.data(), slice->data.data(), bytes.lengthBytes);
-  if (hasOnlyHoles(own)) co_return wordsOf(table);
-  const auto rival = table.rival(part, own);
-  if (!rival) co_return wordsOf(table);
+  std::optional<ChecksumTable> rival;
+  if (slice && slice->data.size() == bytes.lengthBytes) {
+    std::vector<uint64_t> own(table.part(part).size());
+    std::memcpy(own.data(), slice->data.data(), bytes.lengthBytes);
+    if (!hasOnlyHoles(own)) rival = table.rival(part, own);
+  }
+  if (slice ? !rival : !table.hasUnconfirmed(part)) co_return wordsOf(table);
   // The stored checksum is a second witness, if it is that of the other table.
   const BlockRange range{.first = place, .end = place + 1};
   const auto stored = co_await member_.store.checksums(fragment_, range);
   if (stored && stored->sums.size() == 1 &&
       stored->sums[0] == blockSum(table.part(part).data(), bytes.lengthBytes))
     co_return wordsOf(table);
+  if (!rival) co_return std::vector<uint64_t>{};
 
   size_t disputed = 0, won = 0;
   for (uint64_t block = table.blocks().first; block < table.blocks().end; ++block) {

@@ -42,7 +42,7 @@ class FragmentRepair {
 
  private:
   struct OwnBlocks {
-    BlockMask confirmed = 0;  // by the table or the parity
+    BlockMask confirmed = 0;  // by the table or the other fragments
     BlockMask unreadable = 0;
   };
 
@@ -61,6 +61,7 @@ class FragmentRepair {
   Task<Result<ObjectStore::Slice>> readOwn(FileRange bytes, std::span<std::byte> room);
   Task<Result<OwnBlocks>> readOwnBlocks(const ChecksumTable& table, uint64_t first,
                                         BlockMask wanted, std::span<std::byte> window);
+  Task<bool> isConfirmed(const ChecksumTable& table, uint64_t block, const std::byte* data);
   Task<Result<std::vector<uint64_t>>> chooseTablePart(const ChecksumTable& table, uint64_t part);
 
   // -- fragment_rebuild.cc: the whole fragment --
@@ -77,6 +78,8 @@ class FragmentRepair {
                    Permits& finished);
   Task<Status> writeWindow(const ChecksumTable& table, uint64_t first, BlockMask wanted);
   Task<Result<BlockMask>> keptBlocks(const ChecksumTable& table, uint64_t first, BlockMask wanted);
+  uint64_t checksumOfLost(const ChecksumTable& table, uint64_t block) const;
+  Task<Status> keepUnreadable(const ChecksumTable& table, uint64_t block);
   Task<Status> writeTable(const ChecksumTable& table);
   Task<Status> write(uint64_t block, std::span<const std::byte> data, const uint64_t* checksums);
   Task<bool> hasSpace(uint64_t inFlightBytes);

@@ -262,23 +262,38 @@ Task<> FragmentSources::appeal(const ChecksumTable& stored, ChecksumTable& merge
 
 Task<bool> FragmentSources::parityConfirms(const ChecksumTable& table, uint32_t fragment,
                                            uint64_t block, uint64_t checksum) {
-  Holders others = holders_;
-  std::erase_if(others, [fragment](const Holder& holder) { return holder.fragment == fragment; });
-  if (others.size() < code_.data) co_return false;
-  const auto fetched = co_await fetch(others, block, 1);
-  std::array<const std::byte*, kFragmentsMax> have{};
-  for (size_t i = 0; i < others.size(); ++i) {
-    const std::byte* found = fetched[i].at(0);
-    // Parity that was never written would confirm any hole in an otherwise empty row.
-    if (found != nullptr &&
-        (others[i].fragment < code_.data || parity::contentChecksum(found) != kNoDataChecksum))
-      have.at(others[i].fragment) = found;
-  }
   std::vector<uint64_t> checksums(table.at(block).begin(), table.at(block).end());
   checksums[fragment] = checksum;
   std::vector<std::byte> decoded(kBlockBytes);
+  co_return co_await decodeFromAll(checksums, fragment, block, nullptr, decoded.data());
+}
+
+Task<bool> FragmentSources::dataConfirms(const ChecksumTable& table, uint64_t block,
+                                         const std::byte* own) {
+  if (!table.isKnown(block)) co_return false;
+  std::vector<std::byte> decoded(kBlockBytes);
+  const bool isDecoded =
+      co_await decodeFromAll(table.at(block), epoch_.fragment, block, own, decoded.data());
+  co_return isDecoded && std::memcmp(decoded.data(), own, kBlockBytes) == 0;
+}
+
+// Decodes that block of `fragment` from all other fragments, and from `own` unless it is null.
+Task<bool> FragmentSources::decodeFromAll(std::span<const uint64_t> checksums, uint32_t fragment,
+                                          uint64_t block, const std::byte* own,
+                                          std::byte* decoded) {
+  Holders others = holders_;
+  std::erase_if(others, [fragment](const Holder& holder) { return holder.fragment == fragment; });
+  if (others.size() + (own == nullptr ? 0 : 1) < code_.data) co_return false;
+  const auto fetched = co_await fetch(others, block, 1);
+  std::array<const std::byte*, kFragmentsMax> have{};
+  have.at(fragment) = own;
+  for (size_t i = 0; i < others.size(); ++i)
+    if (fetched[i].at(0) != nullptr) have.at(others[i].fragment) = fetched[i].at(0);
+  // Parity that was never written would confirm any hole in an otherwise empty row.
+  for (const std::byte*& found : std::span(have).subspan(code_.data))
+    if (found != nullptr && parity::contentChecksum(found) == kNoDataChecksum) found = nullptr;
   std::array<std::byte*, kFragmentsMax> wanted{};
-  wanted.at(fragment) = decoded.data();
+  wanted.at(fragment) = decoded;
   co_return recovery_.recover(std::span(have).first(code_.fragments()), checksums,
                               std::span(wanted).first(code_.fragments()));
 }

@@ -51,6 +51,9 @@ class FragmentSources {
   // that block of the data fragment.
   Task<bool> parityConfirms(const ChecksumTable& table, uint32_t fragment, uint64_t block,
                             uint64_t checksum);
+  // Whether `own` is that block of this member's parity: with it, the row decodes to the table's
+  // checksums. That needs only K - 1 other fragments.
+  Task<bool> dataConfirms(const ChecksumTable& table, uint64_t block, const std::byte* own);
   // Waits for as long as the rebuild rate demands, here and at the sources.
   Task<> pace();
 
@@ -84,6 +87,8 @@ class FragmentSources {
                              uint64_t first, BlockMask wanted, std::span<std::byte> window);
   Task<BlockMask> copy(Holders same, const ChecksumTable& table, uint64_t first, BlockMask wanted,
                        std::span<std::byte> window);
+  Task<bool> decodeFromAll(std::span<const uint64_t> checksums, uint32_t fragment, uint64_t block,
+                           const std::byte* own, std::byte* decoded);
   bool decodeBlock(const Fetched& fetched, std::span<const uint64_t> checksums, uint64_t index,
                    std::byte* block);
 

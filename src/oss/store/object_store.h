@@ -192,7 +192,7 @@ class ObjectStore {
   // Removes the record and keeps the file, whose size and checksums then count. The caller must
   // verify the data, after evictPages(): the page cache may have writes that the disk has lost.
   Task<Status> dropRecord(ObjectId id);
-  // Gives a whole block that checksum, and neither reads nor changes its bytes. It needs a sync.
+  // Gives a block that checksum, and neither reads nor changes its bytes. It needs a sync.
   Task<Status> setChecksum(ObjectId id, uint64_t block, uint64_t checksum, Admission admission);
   // A sync has failed. The object then takes no changes until it is discarded or loses its record.
   bool hasLostWrites(ObjectId id);

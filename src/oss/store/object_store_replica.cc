@@ -61,8 +61,9 @@ Task<Status> ObjectStore::setChecksum(ObjectId id, uint64_t block, uint64_t chec
   if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
   const BlockRange blocks{.first = block, .end = block + 1};
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, blocks);
-  const FileRange range{block * kBlockBytes, kBlockBytes};
-  if (object->missing() || range.endBytes() > object->sizeBytes) co_return Errno(EIO);
+  const uint64_t begin = block * kBlockBytes;
+  if (object->missing() || begin >= object->sizeBytes) co_return Errno(EIO);
+  const FileRange range{begin, std::min(kBlockBytes, object->sizeBytes - begin)};
   if (auto status = co_await syncer_.beginChange(*object, admission, blocks); !status)
     co_return status;
   if (auto status = checksums_.ensureChunks(*object, blocks.first, blocks.end); !status)

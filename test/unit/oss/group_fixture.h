@@ -26,6 +26,7 @@ namespace trainfs::oss::groups_test {
 inline constexpr ParityCode kGroupCode{.data = 4, .parity = 2};
 inline constexpr ChainId kTestGroup = parityGroup(kGroupCode, 1);
 inline constexpr uint32_t kSpareOst = 6;
+inline constexpr uint64_t kTableBlock = 16, kWrongChecksum = 77;
 
 // One row. The second half of each unit is zeros.
 inline std::vector<Bytes> encodedFragments() {
@@ -129,6 +130,14 @@ class GroupFixture final : public PeerLinks {
     return wait(nodes[i]->groups.write(kTestGroup, id(i), 0, data, checksums.data(),
                                        lease_.admission()))
         .errnoOrZero();
+  }
+  // Makes the table of an unsealed parity fragment wrong about that block of fragment 0. It still
+  // matches its stored checksum.
+  void writeWrongTable(uint32_t i, uint64_t checksum, uint64_t block = 0) {
+    Bytes wrong = fragments[i];
+    std::memcpy(&wrong[FragmentShape::ofObject(kGroupCode, 1).tableOffset(block)], &checksum,
+                sizeof checksum);
+    REQUIRE(write(i, wrong) == 0);
   }
   int seal(uint32_t i, uint32_t epoch) {
     const ChainRef ref{.chain = kTestGroup, .epoch = epoch};

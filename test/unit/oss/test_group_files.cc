@@ -8,7 +8,9 @@
 #include <cerrno>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
+#include <utility>
 
 #include "group_fixture.h"
 #include "oss/disk/set_aside.h"
@@ -17,42 +19,46 @@ namespace trainfs::oss::groups_test {
 
 namespace {
 
-// Fails one kind of operation for as long as `error` is not 0. While reads fail, the whole disk
-// does.
+// Fails the operations that `matches` accepts for as long as `error` is not 0.
 class FaultyQueue final : public DiskQueue {
  public:
-  FaultyQueue(Reactor& reactor, uint8_t opcode, const int& error)
-      : DiskQueue(reactor), opcode_(opcode), error_(error) {}
-  Task<bool> isReadable() override { co_return opcode_ != IORING_OP_READ || error_ == 0; }
+  using Matcher = std::function<bool(const io_uring_sqe&)>;
+  FaultyQueue(Reactor& reactor, Matcher matches, const int& error)
+      : DiskQueue(reactor), matches_(std::move(matches)), error_(error) {}
+  Task<bool> isReadable() override {
+    io_uring_sqe elsewhere{};
+    io_uring_prep_read(&elsewhere, -1, nullptr, 1, kGiB);
+    co_return error_ == 0 || !matches_(elsewhere);
+  }
 
  private:
   Task<int> submit(io_uring_sqe entry) override {
-    if (entry.opcode == opcode_ && error_ != 0) co_return -error_;
+    if (error_ != 0 && matches_(entry)) co_return -error_;
     co_return co_await DiskQueue::submit(entry);
   }
 
-  const uint8_t opcode_;
+  const Matcher matches_;
   const int& error_;
 };
 
-// Reads of a file's first byte fail for as long as `isBad` is true.
-class BadSectorQueue final : public DiskQueue {
- public:
-  BadSectorQueue(Reactor& reactor, const bool& isBad) : DiskQueue(reactor), isBad_(isBad) {}
-
- private:
-  Task<int> submit(io_uring_sqe entry) override {
-    if (entry.opcode == IORING_OP_READ && entry.off == 0 && isBad_) co_return -EIO;
-    co_return co_await DiskQueue::submit(entry);
-  }
-
-  const bool& isBad_;
-};
-
 // The member restarts, so that it has to open its file.
-void failOperations(GroupFixture& f, uint32_t i, uint8_t opcode, const int& error) {
+void failMatching(GroupFixture& f, uint32_t i, FaultyQueue::Matcher matches, const int& error) {
   f.restart(i);
-  f.holder(i).store.setDisk(std::make_unique<FaultyQueue>(f.reactor(), opcode, error));
+  f.holder(i).store.setDisk(std::make_unique<FaultyQueue>(f.reactor(), std::move(matches), error));
+}
+
+// While reads fail, the whole disk does.
+void failOperations(GroupFixture& f, uint32_t i, uint8_t opcode, const int& error) {
+  failMatching(
+      f, i, [opcode](const io_uring_sqe& entry) { return entry.opcode == opcode; }, error);
+}
+
+// Fails the reads that include the first byte of that block.
+void failSector(GroupFixture& f, uint32_t i, uint64_t block, const int& error) {
+  const auto includesIt = [at = block * kBlockBytes](const io_uring_sqe& entry) {
+    return entry.opcode == IORING_OP_READ && entry.off <= at && at < entry.off + entry.len;
+  };
+  failMatching(f, i, includesIt, error);
 }
 
 // Fragment 0 then has the only good copy of the first block of its row.
@@ -108,7 +114,7 @@ TEST_CASE("a fragment with the last copy of a block outlasts a transient error",
 TEST_CASE("a rebuild leaves an unreadable last copy of a block as it is", "[oss][parity]") {
   const bool isShort = GENERATE(false, true);
   CAPTURE(isShort);
-  bool isBad = true;
+  int error = EIO;
   GroupFixture f;
   f.sealAll();
   if (isShort)
@@ -116,15 +122,78 @@ TEST_CASE("a rebuild leaves an unreadable last copy of a block as it is", "[oss]
   else
     f.corruptRecord(0);
   corruptTwoOthers(f);
-  f.restart(0);
-  f.holder(0).store.setDisk(std::make_unique<BadSectorQueue>(f.reactor(), isBad));
+  failSector(f, 0, 0, error);
   CHECK(f.repair(0).errnoOrZero() == EIO);
   CHECK(f.readBlock(0, 0).errnoOrZero() == EIO);
   CHECK(f.readBlock(0, 5).ok());
-  isBad = false;
+  error = 0;
   f.restart(0);
   CHECK(f.readsRight(0, 0));
   for (const uint32_t i : {1, 2}) CHECK(f.repair(i).ok());
+}
+
+TEST_CASE("a needed parity block can be used again after a bad sector", "[oss][parity]") {
+  const bool hasRecord = GENERATE(false, true);
+  CAPTURE(hasRecord);
+  int error = EIO;
+  GroupFixture f;
+  f.sealAll();
+  if (hasRecord)
+    f.loseSeal(4, /*isOpenAgain=*/false);
+  else
+    f.corruptRecord(4);
+  corruptTwoOthers(f);
+  for (const uint32_t i : {0, 1, 2}) f.corrupt(i, 1);  // so that nothing confirms this parity
+  failSector(f, 4, 0, error);
+  CHECK(f.repair(4).errnoOrZero() == EIO);
+  CHECK(f.readBlock(4, 0).errnoOrZero() == EIO);
+  CHECK(f.readBlock(4, 1).ok());
+  error = 0;
+  f.restart(4);
+  if (!hasRecord) CHECK(f.repair(4).ok());
+  CHECK(f.readsRight(4, 4));
+  f.corrupt(0, 1);  // as it was
+  for (const uint32_t i : {1, 2}) CHECK(f.repair(i).ok());
+}
+
+TEST_CASE("a parity block gets its checksum back only if the row decodes with it",
+          "[oss][parity]") {
+  const bool isRight = GENERATE(false, true);
+  CAPTURE(isRight);
+  GroupFixture f;
+  f.sealAll();
+  corruptTwoOthers(f);
+  if (!isRight) f.corrupt(4, 0);
+  f.loseChecksums(4);
+  CHECK(f.repair(4).ok() == isRight);
+  CHECK(f.readBlock(4, 0).ok() == isRight);
+  CHECK(f.repair(1).ok() == isRight);
+}
+
+TEST_CASE("a single table does not replace an unreadable one", "[oss][parity]") {
+  const bool isOtherWrong = GENERATE(false, true);
+  CAPTURE(isOtherWrong);
+  int error = EIO;
+  GroupFixture f;
+  if (isOtherWrong) f.writeWrongTable(5, kWrongChecksum);
+  f.sealAll();
+  f.destroy(0);
+  f.corruptRecord(4);
+  failSector(f, 4, kTableBlock, error);
+  CHECK(f.repair(4).errnoOrZero() == EIO);
+  CHECK(f.repair(4).errnoOrZero() == EIO);
+  CHECK(f.hasRightFile(4));
+  if (isOtherWrong) {
+    error = 0;
+    f.restart(4);
+  } else {
+    // The parity serves meanwhile, and the rebuilt fragments then confirm the other table.
+    f.destroy(1);
+    for (const uint32_t i : {0, 1, 4}) CHECK(f.repair(i).ok());
+    error = 0;
+  }
+  for (const uint32_t i : {4, 0}) CHECK(f.repair(i).ok());
+  for (const uint32_t i : {0, 4}) CHECK(f.readsRight(i, i));
 }
 
 TEST_CASE("a fragment that cannot be opened keeps the only checksums of its blocks",

@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
-#include <cstring>
 #include <filesystem>
 #include <vector>
 
@@ -18,21 +17,10 @@ namespace trainfs::oss::groups_test {
 
 namespace {
 
-constexpr uint64_t kTableBlock = 16, kWrongChecksum = 77;
-
 ChecksumTable tableOf(const std::vector<uint64_t>& words) {
   ChecksumTable table(kGroupCode, {.first = 0, .end = 1});
   std::ranges::copy(words, table.words().begin());
   return table;
-}
-
-// Makes the table of an unsealed parity fragment wrong about that block of fragment 0. It still
-// matches its stored checksum.
-void writeWrongTable(GroupFixture& f, uint32_t i, uint64_t checksum, uint64_t block = 0) {
-  Bytes wrong = f.fragments[i];
-  std::memcpy(&wrong[FragmentShape::ofObject(kGroupCode, 1).tableOffset(block)], &checksum,
-              sizeof checksum);
-  REQUIRE(f.write(i, wrong) == 0);
 }
 
 // While it exists, this process cannot make a file longer than that.
@@ -57,7 +45,7 @@ class FileSizeLimit {
 
 // Only fragment 4 offers a table, and it is wrong. Fragment 5 has the right one, but no seal.
 void sealWrongTable(GroupFixture& f, uint64_t block = 0) {
-  writeWrongTable(f, 4, kWrongChecksum, block);
+  f.writeWrongTable(4, kWrongChecksum, block);
   f.sealAll();
   f.loseSeal(5, /*isOpenAgain=*/false);
 }
@@ -193,10 +181,10 @@ TEST_CASE("a single table does not replace a hole in another", "[oss][parity]") 
 
 TEST_CASE("a false hole in the tables zeroes no block", "[oss][parity]") {
   GroupFixture f;
-  writeWrongTable(f, 4, kNoDataChecksum);
+  f.writeWrongTable(4, kNoDataChecksum);
   const bool isInBoth = GENERATE(false, true), canDecode = GENERATE(false, true);
   CAPTURE(isInBoth, canDecode);
-  if (isInBoth) writeWrongTable(f, 5, kNoDataChecksum);
+  if (isInBoth) f.writeWrongTable(5, kNoDataChecksum);
   f.sealAll();
   if (!canDecode)
     for (const uint32_t i : {1, 2}) f.corrupt(i, 0);
@@ -214,7 +202,7 @@ TEST_CASE("a false hole in the tables zeroes no block", "[oss][parity]") {
 TEST_CASE("the parity and a data block together overrule all tables", "[oss][parity]") {
   GroupFixture f;
   const uint64_t checksum = GENERATE(as<uint64_t>{}, kWrongChecksum, kNoDataChecksum);
-  for (const uint32_t i : {4, 5}) writeWrongTable(f, i, checksum);
+  for (const uint32_t i : {4, 5}) f.writeWrongTable(i, checksum);
   f.sealAll();
   CHECK(f.compare(0).ok());
   CHECK(f.readsRight(0, 0));

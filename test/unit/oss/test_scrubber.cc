@@ -154,6 +154,19 @@ TEST_CASE("a scrub runs although its record is corrupt and cannot be written") {
                            std::chrono::seconds(30)));
 }
 
+TEST_CASE("an object that is reported again counts once for each pass") {
+  StoreFixture fixture;
+  ScrubbedServer server(fixture);
+  std::vector<ObjectId> objects;
+  for (uint64_t number = 1; number <= 2 * ScrubStatus::kCorruptObjectsMax; ++number)
+    objects.push_back(objectNumber(number));
+  for (int pass = 0; pass < 2; ++pass) {
+    for (int attempt = 0; attempt < 3; ++attempt) server.scrubber().addCorrupt(objects);
+    CHECK(server.scrubber().status().corrupt == objects.size());
+    CHECK(server.scrub().corrupt == 0);
+  }
+}
+
 TEST_CASE("the scrub record detects corruption, and sets the schedule") {
   ScrubRecord record{.status = {.corrupt = 1, .corruptObjects = {objectNumber(9)}},
                      .createdSeconds = 1000};
