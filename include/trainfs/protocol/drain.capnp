@@ -27,8 +27,9 @@ interface DrainService {
 
   remove @4 (osts :List(UInt32), configVersion :UInt64, scannedMdts :List(UInt16)) -> (error :UInt16, message :Text);
   # MDT0 only. Removes draining OSTs for good. The caller has read `configVersion` while they were draining, and has then
-  # scanned these MDTs with it and found nothing. EBUSY: an OST is not draining, or is a member of a chain. EAGAIN: an MDT was
-  # not scanned, or a drain may have been cancelled since.
+  # scanned these MDTs with it and found nothing. EBUSY: an OST is not draining, is a member of a chain, or may have the
+  # last copy of data that one has lost. EAGAIN: an MDT was not scanned, an OST has not answered, or a drain may have been
+  # cancelled since.
 }
 
 struct DrainUse {

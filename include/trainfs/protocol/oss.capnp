@@ -279,6 +279,10 @@ interface OssControl {
 
   space @10 () -> (stats :OstStats);
   # Only the bytes and the inodes, as they are now. From feature level 17 on.
+
+  listChains @11 () -> (stored :List(UInt32), damaged :List(UInt32), hasLostRecords :Bool);
+  # The chains and groups of which the OST has objects, and those in which it has marked one as damaged. Both are ascending.
+  # With `hasLostRecords`, it may have objects of further ones. An older OSS does not implement it.
 }
 
 struct ObjectCut {

@@ -125,6 +125,19 @@ Result<std::vector<ChainId>> ChainMarks::chains(ObjectIndex::Reader& reader) {
   return found;
 }
 
+Result<std::vector<ChainId>> ChainMarks::chainsWith(Mark mark, ObjectIndex::Reader& reader) {
+  const auto all = chains(reader);
+  if (!all) return all.error();
+  std::vector<ChainId> found;
+  for (const ChainId chain : *all) {
+    const std::string prefix = markKey(mark, chain);
+    const auto keys = reader.keys(prefix, prefix, 1);
+    if (!keys) return keys.error();
+    if (!keys->empty()) found.push_back(chain);
+  }
+  return found;
+}
+
 Task<Status> ChainMarks::commit(IndexChange change) {
   change.kind = IndexChange::Kind::kKeys;
   const int error = co_await ForeignCall<int>(reactor_, [&](ForeignCall<int>::Done done) {

@@ -87,6 +87,7 @@ class ChainMarks {
 
   // The chains with marks of any kind.
   static Result<std::vector<ChainId>> chains(ObjectIndex::Reader& reader);
+  static Result<std::vector<ChainId>> chainsWith(Mark mark, ObjectIndex::Reader& reader);
 
  private:
   Task<Status> commit(IndexChange change);

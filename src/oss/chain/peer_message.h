@@ -89,6 +89,8 @@ inline constexpr uint8_t kPeerReleases = 1;
 inline constexpr uint8_t kPeerDamaged = 4;
 // Only in kFetch: the sender knows that the receiver is a former member, whose data may be stale.
 inline constexpr uint8_t kPeerOfFormer = 4;
+// Only in kFetchFragment: a former member sends the file's bytes, whatever its marks and checksums.
+inline constexpr uint8_t kPeerUnverified = 4;
 
 struct PeerRequest {
   PeerOp op = PeerOp::kProbe;

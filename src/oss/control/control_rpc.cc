@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "oss/chain/marks.h"
 #include "oss/disk/set_aside.h"
 #include "oss/store/object_list.h"
 #include "process/host_counters.h"
@@ -119,6 +120,11 @@ Task<Found> statOn(DataWorker& worker, uint32_t ost, Wanted wanted, Chain chain)
   co_return found;
 }
 
+Task<Result<std::vector<ChainId>>> chainsOn(DataWorker& worker, uint32_t ost, Mark mark) {
+  ObjectIndex::Reader reader(*worker.ost(ost).index);
+  co_return ChainMarks::chainsWith(mark, reader);
+}
+
 // Of this server's state, not of the object's.
 bool mayPass(Errno error) {
   const int code = error.code();
@@ -133,6 +139,7 @@ class OssControlServer final : public rpc::OssControl::Server {
         lease_(ost.leases[mdt]),
         grantEra_(ost.grantEras[mdt]),
         disk_(ost.disk),
+        index_(ost.index),
         directory_(ost.directory),
         sessions_(sessions),
         workers_(workers),
@@ -221,6 +228,14 @@ class OssControlServer final : public rpc::OssControl::Server {
     return kj::READY_NOW;
   }
 
+  kj::Promise<void> listChains(ListChainsContext context) override {
+    context.getResults().setHasLostRecords(index_->hasLostRecords());
+    const auto stored = co_await chainsWith(Mark::kObject);
+    const auto damaged = co_await chainsWith(Mark::kDamaged);
+    context.getResults().setStored(kj::arrayPtr(stored.data(), stored.size()));
+    context.getResults().setDamaged(kj::arrayPtr(damaged.data(), damaged.size()));
+  }
+
   kj::Promise<void> truncate(TruncateContext context) override {
     requireWorkingDisk();
     auto admission = lease_.admission();  // what comes later is not the caller's
@@ -290,6 +305,17 @@ class OssControlServer final : public rpc::OssControl::Server {
  private:
   void requireWorkingDisk() const { KJ_REQUIRE(!disk_.failed, "the disk of this OST has failed"); }
 
+  // The index may wait for the disk, so a worker reads it.
+  kj::Promise<std::vector<uint32_t>> chainsWith(Mark mark) {
+    const auto chains = co_await runOn<Result<std::vector<ChainId>>>(
+        *workers_.front(),
+        [ost = ost_, mark](DataWorker& worker) { return chainsOn(worker, ost, mark); });
+    KJ_REQUIRE(chains.ok(), "cannot read the object index");
+    std::vector<uint32_t> ids;
+    for (const ChainId chain : *chains) ids.push_back(chain.value);
+    co_return std::move(ids);
+  }
+
   // Runs task(worker, ost, part, arguments...) on each worker, with the part that is that worker's.
   template <typename T>
   kj::Promise<kj::Array<T>> runOnAll(auto task, const auto& parts, auto... arguments) {
@@ -319,6 +345,7 @@ class OssControlServer final : public rpc::OssControl::Server {
   const Lease& lease_;
   KnownGrantEra& grantEra_;
   const DiskState& disk_;
+  const std::unique_ptr<ObjectIndex>& index_;
   const std::string directory_;
   SessionTable& sessions_;
   const Workers workers_;

@@ -124,6 +124,8 @@ void Scrubber::runPass(const std::stop_token& stop) {
   const ScrubPass::Owner owner{.bytesPerSecond = [this] { return bytesPerSecond_.load(); },
                                .progress = [this](const ScrubRecord& now) { progress(now); }};
   ScrubPass(ost_, workers_, from, owner, stop).run();
+  // The pass may have repaired replicas that are marked as damaged.
+  for (const ChainEpochPtr& epoch : ost_.chains.epochs()) ++epoch->checksWanted;
   const ScrubStatus status = finish();
   save();
   spdlog::log(status.corrupt == 0 ? spdlog::level::info : spdlog::level::err,

@@ -47,7 +47,7 @@ Task<Result<bool>> FragmentRepair::replace() {
     spdlog::log(wasNeeded ? spdlog::level::err : spdlog::level::info,
                 "{}: group {}: fragment {} is not rebuilt, because too few other fragments exist",
                 member_.name, chainName(group_), objectIdHex(fragment_));
-    if (wasNeeded) co_return Errno(EIO);
+    if (wasNeeded) co_return co_await failAsDamaged(Errno(EIO));
     co_return false;
   }
   if (!found) co_return found.error();
@@ -75,7 +75,7 @@ Task<Status> FragmentRepair::prepareFile(bool isSealed) {
   if (bytes.errnoOrZero() == EROFS) {
     const auto isDispensable = co_await canRecoverAll();
     if (!isDispensable) co_return isDispensable.error();
-    if (!*isDispensable) co_return postponed();
+    if (!*isDispensable) co_return co_await postponed();
   } else if (!bytes) {
     co_return bytes.error();
   }
@@ -93,13 +93,13 @@ Task<Status> FragmentRepair::prepareFile(bool isSealed) {
 
 // The file is needed, and cannot be used now. After EROFS a syncing member would resign, and its
 // successor would lack those blocks for good.
-Errno FragmentRepair::postponed() const {
+Task<Errno> FragmentRepair::postponed() {
   spdlog::error(
       "{}: group {}: fragment {} cannot be used, and the other fragments cannot reconstruct all "
       "its blocks; it stays as it is; check this OST's disk",
       member_.name, chainName(group_), objectIdHex(fragment_));
   member_.board.noteCorrupt(fragment_);
-  return Errno(epoch_.serves() ? EROFS : EAGAIN);
+  return failAsDamaged(Errno(epoch_.serves() ? EROFS : EAGAIN));
 }
 
 // Sets `keepsFile_` if the file has become usable after all.
@@ -122,7 +122,8 @@ Task<Status> FragmentRepair::replaceUnusableFile() {
   if (*isDispensable) co_return co_await createFile();
   if (mayFit) {
     const Status reused = co_await reuseFile();
-    co_return reused.errnoOrZero() == EROFS ? Status(postponed()) : reused;
+    if (reused.errnoOrZero() == EROFS) co_return co_await postponed();
+    co_return reused;
   }
   if (const Status kept = co_await setFileAside(); !kept) co_return kept;
   co_return co_await createFile();

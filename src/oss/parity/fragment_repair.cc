@@ -108,6 +108,12 @@ Task<Result<bool>> FragmentRepair::conclude(bool hasCheckedAll) {
   co_return outcome();
 }
 
+// Returns `error`, also if the mark cannot be stored: the next attempt stores it.
+Task<Errno> FragmentRepair::failAsDamaged(Errno error) {
+  (void)co_await member_.marks.setDamaged(group_, fragment_, true);
+  co_return error;
+}
+
 void FragmentRepair::noteLost(uint64_t block) {
   ++member_.board.statistics.unrepairedBlocks;
   if (lostBlocks_++ > 0) return;
@@ -198,7 +204,8 @@ Task<Result<bool>> FragmentRepair::compare() {
     (void)co_await compareBlocks();
     if (auto status = mayContinue(); !status) co_return status.error();
   }
-  co_return Errno(sources_.awaitsMember() ? EAGAIN : EIO);
+  if (sources_.awaitsMember()) co_return Errno(EAGAIN);
+  co_return co_await failAsDamaged(Errno(EIO));
 }
 
 // A rebuild keeps the parity that it cannot decode, also after the loss of its checksums. Those
@@ -231,7 +238,21 @@ Task<Result<bool>> FragmentRepair::compareBlocks() {
     const Status proven = co_await member_.store.setProven(fragment_);
     if (!proven) co_return localFailure(proven.error());
   }
-  co_return co_await conclude(/*hasCheckedAll=*/false);
+  const bool hasCheckedAll = co_await hasHealed();
+  co_return co_await conclude(hasCheckedAll);
+}
+
+// Whether the fragment is marked as damaged, but is whole now. Repairs of single blocks cannot
+// tell.
+Task<bool> FragmentRepair::hasHealed() {
+  const auto isMarked = member_.marks.has(Mark::kDamaged, group_, fragment_);
+  if (!isMarked || !*isMarked || !outcome() || !sources_.isConfirmed()) co_return false;
+  const BlockRange all{.first = 0, .end = blocksOf(lengthBytes())};
+  for (uint64_t first = 0; first < all.end; first += kFragmentWindowBlocks) {
+    const auto corrupt = co_await corruptBlocks(first, all);
+    if (!corrupt || *corrupt != 0 || !mayContinue()) co_return false;
+  }
+  co_return true;
 }
 
 // Of the window that begins with block `first`, within `range`.
@@ -340,14 +361,37 @@ Task<Status> FragmentRepair::repairWindow(uint64_t first, BlockMask wanted) {
   co_return Done{};
 }
 
+// A former member whose own rebuild has failed may have the last copy of a block. Copies the
+// confirmed ones to `window`, and returns them.
+Task<BlockMask> FragmentRepair::salvage(uint64_t first, BlockMask wanted,
+                                        std::span<std::byte> window) {
+  BlockMask got = 0;
+  if (wanted == 0) co_return got;
+  const auto files = co_await sources_.fetchUnverified(first, wanted);
+  for (const FetchedBlocks& blocks : files) {
+    for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+      const std::byte* data = hasBlock(wanted & ~got, i) ? blocks.at(i) : nullptr;
+      // The zeros of an unfinished file would match a false hole.
+      if (data == nullptr || parity::contentChecksum(data) == kNoDataChecksum) continue;
+      const bool isRight = co_await isConfirmed(*table_, first + i, data);
+      if (!isRight) continue;
+      std::memcpy(&window[i * kBlockBytes], data, kBlockBytes);
+      got |= 1U << i;
+    }
+  }
+  co_return got;
+}
+
 Task<Status> FragmentRepair::repairUnits(uint64_t first, BlockMask wanted) {
   std::vector<std::byte> window(kFragmentWindowBlocks * kBlockBytes);
-  const BlockMask got = co_await sources_.recover(*table_, first, wanted, window);
+  BlockMask got = co_await sources_.recover(*table_, first, wanted, window);
   const auto own = co_await readOwnBlocks(*table_, first, wanted & ~got, window);
   if (!own) co_return own.error();
+  got |= own->confirmed;
+  got |= co_await salvage(first, wanted & ~got, window);
   for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
     if (!hasBlock(wanted, i)) continue;
-    if (hasBlock(got | own->confirmed, i)) {
+    if (hasBlock(got, i)) {
       const auto data = std::span(window).subspan(i * kBlockBytes, kBlockBytes);
       if (auto status = co_await restore(first + i, data); !status) co_return status;
       continue;

@@ -57,6 +57,7 @@ class FragmentRepair {
   Task<Result<bool>> findSourcesIfUsable();
   Result<bool> outcome() const;
   Task<Result<bool>> conclude(bool hasCheckedAll);
+  Task<Errno> failAsDamaged(Errno error);
   void noteLost(uint64_t block);
   Task<Result<ObjectStore::Slice>> readOwn(FileRange bytes, std::span<std::byte> room);
   Task<Result<OwnBlocks>> readOwnBlocks(const ChecksumTable& table, uint64_t first,
@@ -68,7 +69,7 @@ class FragmentRepair {
   Task<Result<bool>> replace();
   Task<Status> prepareFile(bool isSealed);
   Task<Status> replaceUnusableFile();
-  Errno postponed() const;
+  Task<Errno> postponed();
   Task<Status> reuseFile();
   Task<Result<bool>> canRecoverAll();
   Task<Status> setFileAside();
@@ -86,11 +87,13 @@ class FragmentRepair {
 
   // -- fragment_repair.cc: single blocks --
   Task<Result<bool>> compareBlocks();
+  Task<bool> hasHealed();
   Task<Result<BlockMask>> corruptBlocks(uint64_t first, BlockRange range);
   Task<Result<std::vector<uint64_t>>> differingBlocks();
   Task<Result<bool>> addWrongParity(const BlockSet& unproven, std::vector<uint64_t>& blocks);
   Task<> loadTable(uint64_t block);
   Task<Status> repairWindow(uint64_t first, BlockMask wanted);
+  Task<BlockMask> salvage(uint64_t first, BlockMask wanted, std::span<std::byte> window);
   Task<Status> repairUnits(uint64_t first, BlockMask wanted);
   Task<Status> repairTableBlock(uint64_t block);
   Task<Status> restore(uint64_t block, std::span<const std::byte> data);

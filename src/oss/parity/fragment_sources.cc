@@ -27,7 +27,7 @@ FragmentSources::FragmentSources(GroupMember& member, ChainEpoch& epoch, ObjectI
       recovery_(code_) {}
 
 Task<std::vector<PeerReply>> FragmentSources::ask(const Holders& holders, PeerRequest request) {
-  if (!epoch_.serves()) request.flags = kPeerResyncs;
+  if (!epoch_.serves()) request.flags |= kPeerResyncs;
   std::vector<GroupMember::Call> calls;
   for (const Holder& holder : holders) {
     request.object = fragmentId(fragment_, holder.fragment);
@@ -150,9 +150,8 @@ uint32_t FragmentSources::chooseShape(const std::vector<Witness>& witnesses) {
 }
 
 // The row does not say which fragments they had, or which members have joined again with another
-// fragment. Several windows may run this at once.
-Task<> FragmentSources::findFormer() {
-  if (former_) co_return;
+// fragment.
+FragmentSources::Holders FragmentSources::possibleFormer() const {
   Holders asked;
   for (const uint32_t ost : epoch_.row.former)
     for (uint32_t i = 0; i < code_.fragments(); ++i)
@@ -161,6 +160,13 @@ Task<> FragmentSources::findFormer() {
     for (uint32_t i = 0; member.getsChanges() && i < code_.fragments(); ++i)
       if (i != member.fragment)
         asked.push_back({.ost = member.ost, .fragment = i, .isFormer = true});
+  return asked;
+}
+
+// Several windows may run this at once.
+Task<> FragmentSources::findFormer() {
+  if (former_) co_return;
+  const Holders asked = possibleFormer();
   const PeerRequest request{.op = PeerOp::kFragmentChecksums};
   const auto replies = co_await ask(asked, request);
   former_ = witnessesOf(asked, replies);
@@ -175,9 +181,9 @@ Task<FragmentSources::Holders> FragmentSources::formerHolders() {
 }
 
 Task<std::vector<FetchedBlocks>> FragmentSources::fetch(const Holders& holders, uint64_t first,
-                                                        BlockMask wanted) {
+                                                        BlockMask wanted, uint8_t flags) {
   const PeerRequest request{
-      .op = PeerOp::kFetchFragment, .offsetBytes = first, .lengthBytes = wanted};
+      .op = PeerOp::kFetchFragment, .flags = flags, .offsetBytes = first, .lengthBytes = wanted};
   auto replies = co_await ask(holders, request);
   std::vector<FetchedBlocks> fetched(holders.size());
   for (size_t i = 0; i < holders.size(); ++i) {
@@ -188,6 +194,14 @@ Task<std::vector<FetchedBlocks>> FragmentSources::fetch(const Holders& holders, 
       silent_ |= 1U << holders[i].fragment;  // corrupt in transit
   }
   co_return fetched;
+}
+
+Task<std::vector<FetchedBlocks>> FragmentSources::fetchUnverified(uint64_t first,
+                                                                  BlockMask wanted) {
+  Holders holders = possibleFormer();
+  std::erase_if(holders,
+                [this](const Holder& holder) { return holder.fragment != epoch_.fragment; });
+  co_return co_await fetch(holders, first, wanted, kPeerUnverified);
 }
 
 // ---- checksums ----
@@ -274,7 +288,7 @@ Task<bool> FragmentSources::dataConfirms(const ChecksumTable& table, uint64_t bl
   std::vector<std::byte> decoded(kBlockBytes);
   const bool isDecoded =
       co_await decodeFromAll(table.at(block), epoch_.fragment, block, own, decoded.data());
-  co_return isDecoded && std::memcmp(decoded.data(), own, kBlockBytes) == 0;
+  co_return isDecoded&& std::memcmp(decoded.data(), own, kBlockBytes) == 0;
 }
 
 // Decodes that block of `fragment` from all other fragments, and from `own` unless it is null.

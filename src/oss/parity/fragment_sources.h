@@ -54,6 +54,9 @@ class FragmentSources {
   // Whether `own` is that block of this member's parity: with it, the row decodes to the table's
   // checksums. That needs only K - 1 other fragments.
   Task<bool> dataConfirms(const ChecksumTable& table, uint64_t block, const std::byte* own);
+  // What former members have in their files of this member's fragment, also without a seal or a
+  // fitting checksum. The caller must confirm each block.
+  Task<std::vector<FetchedBlocks>> fetchUnverified(uint64_t first, BlockMask wanted);
   // Waits for as long as the rebuild rate demands, here and at the sources.
   Task<> pace();
 
@@ -74,9 +77,11 @@ class FragmentSources {
   bool isOwn(const Holder& holder) const { return holder.ost == epoch_.path[epoch_.position]; }
   Task<Status> find(bool withOwn, uint64_t fileBytes);
   Task<std::vector<PeerReply>> ask(const Holders& holders, PeerRequest request);
-  Task<std::vector<FetchedBlocks>> fetch(const Holders& holders, uint64_t first, BlockMask wanted);
+  Task<std::vector<FetchedBlocks>> fetch(const Holders& holders, uint64_t first, BlockMask wanted,
+                                         uint8_t flags = 0);
   std::vector<Witness> witnessesOf(const Holders& asked,
                                    const std::vector<PeerReply>& replies) const;
+  Holders possibleFormer() const;
   Task<> findFormer();
   Task<Holders> formerHolders();
   uint32_t chooseShape(const std::vector<Witness>& witnesses);

@@ -163,6 +163,26 @@ Task<PeerReply> GroupMember::readBlocks(ObjectId fragment, uint64_t first, Block
   co_return reply;
 }
 
+// The whole blocks that the disk can read. The words protect them only in transit.
+Task<PeerReply> GroupMember::readUnverified(const PeerRequest& request) {
+  if (!store.hasFile(request.object)) co_return PeerReply{};
+  PeerReply reply{.flags = kPeerExists};
+  co_await reading_.acquire();
+  std::vector<std::byte> room(kBlockBytes);
+  for (uint64_t i = 0; i < kFragmentWindowBlocks; ++i) {
+    if (!hasBlock(static_cast<BlockMask>(request.lengthBytes), i)) continue;
+    const FileRange bytes{(request.offsetBytes + i) * kBlockBytes, kBlockBytes};
+    const auto slice =
+        co_await store.read(request.object, bytes, room, ObjectStore::Reading::kCopied);
+    if (!slice || slice->data.size() != kBlockBytes) continue;
+    reply.data.insert(reply.data.end(), slice->data.begin(), slice->data.end());
+    reply.words.push_back(blockSum(slice->data.data(), kBlockBytes));
+    reply.value |= 1U << i;
+  }
+  reading_.release();
+  co_return reply;
+}
+
 // A block has no data only if the index and the file agree on that.
 Task<Result<std::vector<uint64_t>>> GroupMember::checksumsOrUnknown(ObjectId fragment,
                                                                     BlockRange blocks) {
@@ -232,6 +252,9 @@ Task<PeerReply> GroupMember::describeUnsealed(ChainId group, ObjectId fragment) 
 
 Task<PeerReply> GroupMember::answer(const ChainEpoch& epoch, const PeerRequest& request) {
   if (request.op == PeerOp::kListFragments) co_return list(epoch, request);
+  if (request.op == PeerOp::kFetchFragment && (request.flags & kPeerUnverified) != 0 &&
+      isOfEarlierMembership(epoch, request.object))
+    co_return co_await readUnverified(request);
   const auto sealed = isSealed(epoch.row.id, request.object);
   if (!sealed) co_return PeerReply{.error = EAGAIN};
   if (!*sealed && request.op == PeerOp::kFetchFragment) co_return PeerReply{};

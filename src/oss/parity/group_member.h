@@ -124,6 +124,7 @@ class GroupMember : public MemberContext {
  private:
   Task<bool> appendBlocks(ObjectId fragment, BlockRange blocks, uint64_t sizeBytes,
                           PeerReply& reply);
+  Task<PeerReply> readUnverified(const PeerRequest& request);
   Task<Result<std::vector<uint64_t>>> checksumsOrUnknown(ObjectId fragment, BlockRange blocks);
   Task<PeerReply> checksums(const PeerRequest& request);
   Task<PeerReply> describeUnsealed(ChainId group, ObjectId fragment);

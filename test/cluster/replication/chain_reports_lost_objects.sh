@@ -70,6 +70,9 @@ grep -q "^corrupt: .* $mnt/missing$" "$WORK/scrub" || fail "tfs scrub: $(cat "$W
 health_reports objects_corrupt || fail "tfs health does not report the scrub's result"
 fsck_reports "(/missing) is lost" --repair
 expect "$(printf '%s\n' "${others[@]}")" osts_of "$mnt/missing"
+"$tfs" ost drain "${others[0]}" "$mnt"
+refused 16 "may have the last copy" "$tfs" ost remove "${others[0]}" "$mnt"
+"$tfs" ost drain --cancel "${others[0]}" "$mnt"
 restore missing "$(replicas_of "$mnt/missing" "ost${others[0]}")"
 for index in "${others[@]}"; do restart "ost$index"; done # They then ask the members again at once.
 await_equal_replicas 3

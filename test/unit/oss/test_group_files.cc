@@ -49,8 +49,7 @@ void failMatching(GroupFixture& f, uint32_t i, FaultyQueue::Matcher matches, con
 
 // While reads fail, the whole disk does.
 void failOperations(GroupFixture& f, uint32_t i, uint8_t opcode, const int& error) {
-  failMatching(
-      f, i, [opcode](const io_uring_sqe& entry) { return entry.opcode == opcode; }, error);
+  failMatching(f, i, [opcode](const io_uring_sqe& entry) { return entry.opcode == opcode; }, error);
 }
 
 // Fails the reads that include the first byte of that block.
@@ -194,6 +193,65 @@ TEST_CASE("a single table does not replace an unreadable one", "[oss][parity]") 
   }
   for (const uint32_t i : {4, 0}) CHECK(f.repair(i).ok());
   for (const uint32_t i : {0, 4}) CHECK(f.readsRight(i, i));
+}
+
+TEST_CASE("a successor takes a confirmed block from a former member's unusable file",
+          "[oss][parity]") {
+  const auto fragment = GENERATE(as<uint8_t>(), 0, 4);
+  const bool isSealed = GENERATE(false, true), isRight = GENERATE(false, true);
+  CAPTURE(fragment, isSealed, isRight);
+  GroupFixture f;
+  f.sealAll();
+  corruptTwoOthers(f);
+  if (!isRight) f.corrupt(fragment, 0);
+  if (isSealed)
+    f.loseChecksums(fragment);
+  else
+    f.loseSeal(fragment, /*isOpenAgain=*/true);
+  f.row.members[fragment] = {
+      .ost = kSpareOst, .state = MemberState::kSyncing, .isNew = true, .fragment = fragment};
+  f.nextEpoch();
+  f.runUntil([&] { return !f.holder(fragment).board.reports().empty(); });
+  f.row.members[fragment] = {
+      .ost = kSpareOst, .state = MemberState::kServing, .complete = true, .fragment = fragment};
+  f.row.former = {fragment};
+  f.nextEpoch();
+  CHECK(f.repair(fragment).ok() == isRight);
+  CHECK(f.readBlock(fragment, 0).ok() == isRight);
+  CHECK(f.readsRight(kSpareOst, fragment) == isRight);
+  CHECK(f.repair(1).ok() == isRight);
+}
+
+TEST_CASE("a fragment is marked as damaged until a scrub finds it whole", "[oss][parity]") {
+  int error = 0;
+  GroupFixture f;
+  f.sealAll();
+  const auto isMarked = [&] {
+    ChainMarks marks(f.reactor(), f.holder(0).index);
+    return *marks.has(Mark::kDamaged, kTestGroup, GroupFixture::id(0));
+  };
+  corruptTwoOthers(f);
+  SECTION("a corrupt block") {
+    f.corrupt(0, 0);
+    CHECK(f.repair(0).errnoOrZero() == EIO);
+    (void)f.compare(0);
+    CHECK(isMarked());
+    f.corrupt(0, 0);  // as it was
+  }
+  SECTION("a file that cannot be opened") {
+    error = EACCES;
+    failOperations(f, 0, IORING_OP_OPENAT, error);
+    CHECK(f.repair(0).errnoOrZero() == EROFS);
+    error = 0;
+  }
+  SECTION("too few other fragments") {
+    for (const uint32_t i : {1, 2, 3}) f.loseSeal(i, /*isOpenAgain=*/false);
+    CHECK(f.compare(0).errnoOrZero() == EIO);
+    for (const uint32_t i : {1, 2, 3}) f.changeMarks(i, GroupFixture::id(i), {Mark::kSealed}, {});
+  }
+  CHECK(isMarked());
+  CHECK(f.compare(0).ok());
+  CHECK_FALSE(isMarked());
 }
 
 TEST_CASE("a fragment that cannot be opened keeps the only checksums of its blocks",

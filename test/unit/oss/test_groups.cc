@@ -91,8 +91,7 @@ TEST_CASE("a former member deletes a fragment when its object is gone", "[oss][p
 TEST_CASE("a former member needs a confirmation for an unsealed fragment too", "[oss][parity]") {
   GroupFixture f;
   f.sealAll();
-  f.corrupt(2, 1);
-  f.corrupt(3, 1);
+  for (const uint32_t i : {1, 2, 3}) f.corrupt(i, 1);
   f.loseSeal(1, /*isOpenAgain=*/true);
   f.row.members[1] = {
       .ost = kSpareOst, .state = MemberState::kSyncing, .isNew = true, .fragment = 1};

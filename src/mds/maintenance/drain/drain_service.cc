@@ -11,6 +11,7 @@
 #include "mds/cluster/services/mdt_table.h"
 #include "mds/coordination/leases/lease_service.h"
 #include "mds/maintenance/drain/drain_fit.h"
+#include "mds/maintenance/drain/last_copies.h"
 #include "mds/maintenance/drain/ost_scan.h"
 #include "mds/readers/readers.h"
 #include "trainfs/base/logging.h"
@@ -140,6 +141,10 @@ kj::Promise<Refusal> DrainService::remove(Osts osts, uint64_t configVersion,
   if (auto refusal = checkRequest(osts); refusal.error != 0) co_return refusal;
   const auto isRemoved = [&](uint32_t ost) { return parts_.osts.config().isRemoved(ost); };
   if (std::ranges::all_of(osts, isRemoved)) co_return Refusal{};
+  if (auto refusal = checkRemoval(parts_.osts.config(), osts); refusal.error != 0)
+    co_return refusal;
+  Refusal needed = co_await checkNoLastCopies(parts_.osts, parts_.chains, parts_.timer, osts);
+  if (needed.error != 0) co_return std::move(needed);
   auto change = parts_.config.change([&](ClusterConfig& config) -> Refusal {
     if (auto refusal = checkRemoval(config, osts); refusal.error != 0) return refusal;
     if (cancelledVersion_ > configVersion)
