@@ -40,8 +40,12 @@ rm "$mnt/removed"
 until_true 60 "$tfs" ost remove "$index" "$mnt"
 minicluster stop "ost$index"
 
-echo "-- the OST is declared lost"
+echo "-- all members are lost, and then the OST too"
 drain_last_copy lost
+mapfile -t members < <(osts_of "$mnt/lost" | grep -vx "$index")
+for member in "${members[@]}"; do minicluster stop "ost$member"; done
+for member in "${members[@]}"; do until_true 60 "$tfs" ost lost "$member" "$mnt"; done
+refused 11 "may have the last copy" "$tfs" ost remove "$index" "$mnt" # No member is left to know of the damage.
 minicluster stop "ost$index"
 until_true 60 "$tfs" ost lost "$index" "$mnt"
 "$tfs" ost remove "$index" "$mnt"

@@ -327,6 +327,8 @@ int Drain::remove() {
   if (const int error = reportError(kOst, removeOsts(mount_, osts_, census)); error != 0)
     return error;
   say("is removed. Stop serving it; its directory can then be deleted.");
+  if (!options_.json)
+    std::puts("After 'tfs chain force', keep its directory set-aside/ until 'tfs fsck' succeeds.");
   return 0;
 }
 

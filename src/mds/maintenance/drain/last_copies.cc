@@ -19,14 +19,13 @@ constexpr kj::Duration kListChainsTimeout = 30 * kj::SECONDS;
 struct ListedChains {
   bool isComplete = false;  // it stores no others
   std::set<uint32_t> stored, damaged;
-  std::string error;  // why its damage is unknown, although it may yet answer
+  std::string error;  // why its damage is unknown
 };
 
 kj::Promise<void> listChainsOf(OstTable& osts, kj::Timer& timer, uint32_t index,
                                ListedChains& listed) {
-  if (osts.isLost(index)) co_return;
   auto control = KJ_UNWRAP_OR(osts.control(index), {
-    listed.error = "it is down";
+    listed.error = osts.isLost(index) ? "it is declared lost" : "it is not in contact";
     co_return;
   });
   const bool hasFailedDisk = !osts.find(index)->diskFault.empty();
@@ -46,24 +45,27 @@ kj::Promise<void> listChainsOf(OstTable& osts, kj::Timer& timer, uint32_t index,
 Refusal checkFormerMember(const std::string& fsname, const ChainRow& row, uint32_t former,
                           const std::map<uint32_t, ListedChains>& listed) {
   if (listed.at(former).isComplete && !listed.at(former).stored.contains(row.id.value)) return {};
+  const auto refuse = [&](int error, const std::string& reason) -> Refusal {
+    return {error,
+            fmt::format("nothing has been removed, because {} may have the last copy of data "
+                        "of {} {}: {}; or stop it and run 'tfs ost lost {}' to give up that data",
+                        ostName(fsname, former), row.isGroup() ? "parity group" : "chain",
+                        chainName(row.id), reason, former)};
+  };
   for (const ChainMember& member : row.members) {
     const ListedChains& answer = listed.at(member.ost);
     if (!answer.error.empty())
-      return {EAGAIN,
-              fmt::format("cannot ask {} whether it needs data of {}: {}; try again when it "
-                          "is up or has been replaced",
-                          ostName(fsname, member.ost), ostName(fsname, former), answer.error)};
+      return refuse(EAGAIN, fmt::format("cannot ask {}: {}; try again when it is back or replaced",
+                                        ostName(fsname, member.ost), answer.error));
     if (answer.damaged.contains(row.id.value))
-      return {EBUSY,
-              fmt::format("{0} may have the last copy of data that {1} cannot read in {2} {3}; "
-                          "nothing has been removed; run 'tfs scrub start --wait' while both are "
-                          "up, and remove the files that it reports, also from the trash and with "
-                          "their snapshots; to give up the data of {0}, stop it and run "
-                          "'tfs ost lost {4}'",
-                          ostName(fsname, former), ostName(fsname, member.ost),
-                          row.isGroup() ? "parity group" : "chain", chainName(row.id), former)};
+      return refuse(
+          EBUSY, ostName(fsname, member.ost) +
+                     " has corrupt objects; while both are up, repeat 'tfs scrub start --wait' "
+                     "until it repairs nothing more; then restore or remove the files that still "
+                     "cannot be read, also in the trash and in snapshots");
   }
-  return {};
+  if (row.isRedundant()) return {};
+  return refuse(EAGAIN, "it lacks members; try again when they have been rebuilt");
 }
 
 }  // namespace

@@ -15,7 +15,7 @@ namespace trainfs::mds {
 class ChainService;
 class OstTable;
 
-// EBUSY: one of `leaving` may have such data. EAGAIN: a member has not answered.
+// EBUSY: one of `leaving` may have such data. EAGAIN: a member is missing or has not answered.
 kj::Promise<Refusal> checkNoLastCopies(OstTable& osts, const ChainService& chains, kj::Timer& timer,
                                        std::set<uint32_t> leaving);
 
