@@ -16,23 +16,26 @@ value_is_right() {
 }
 await_healthy
 
-echo "-- the leader meets a bad page while another replica is down"
-minicluster stop mds0
-rot precious "$cluster/mds0/mdt/data.mdb"
-minicluster start mds0
-make_leader mds0
-minicluster stop mds2
-value_is_right
-expect_soon 1 repairs_of mds0
+# In some rounds mds2 misses a step of the scrub, because it starts after a change of the leader.
+for round in $(seq "$(by_form 1 12)"); do
+  echo "-- the leader meets a bad page while another replica is down"
+  minicluster stop mds0
+  rot precious "$cluster/mds0/mdt/data.mdb"
+  minicluster start mds0
+  make_leader mds0
+  minicluster stop mds2
+  value_is_right
+  expect_soon "$round" repairs_of mds0
 
-echo "-- the damage is older than the checksums"
-rot precious "$cluster/mds2/mdt/data.mdb"
-rm "$cluster/mds2/mdt/data.sums"
-minicluster start mds2
-await_healthy
-"$tfs" fsck "$mnt" || true # The scrub may have been faster.
-expect_soon 1 repairs_of mds2
-grep -q "differ from those of the majority" "$cluster/log/mds2.log" || fail "mds2 was not outvoted"
+  echo "-- the damage is older than the checksums"
+  rot precious "$cluster/mds2/mdt/data.mdb"
+  rm "$cluster/mds2/mdt/data.sums"
+  minicluster start mds2
+  await_healthy
+  "$tfs" fsck "$mnt" || true # The scrub may have been faster.
+  expect_soon "$round" repairs_of mds2
+  expect "$round" count_lines "corrupt: its records differ from those of the majority" "$cluster/log/mds2.log"
+done
 make_leader mds2
 value_is_right
 

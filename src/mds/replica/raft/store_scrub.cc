@@ -114,12 +114,15 @@ void StoreScrub::receive(ReplicaId from, const ScrubDigest& digest) {
   progress_.notify();
 }
 
-bool StoreScrub::isAwaited(ReplicaId follower) const {
+bool StoreScrub::isInContact(ReplicaId follower) const {
   const auto heard = heardAt_.find(follower);
-  if (heard == heardAt_.end() || digests_.contains(follower)) return false;
+  return heard != heardAt_.end() && timer_.now() - heard->second < kScrubPeerSilence;
+}
+
+bool StoreScrub::isAwaited(ReplicaId follower) const {
+  if (!heardAt_.contains(follower) || digests_.contains(follower)) return false;
   const bool hasMajority = 2 * digests_.size() > consensus_.voters();
-  return !hasMajority ||
-         (!late_.contains(follower) && timer_.now() - heard->second < kScrubPeerSilence);
+  return !hasMajority || (!late_.contains(follower) && isInContact(follower));
 }
 
 // The request precedes every later entry on its way to a follower, which can thus stop there.
@@ -169,6 +172,8 @@ void StoreScrub::judgeRecords(Verdict& verdict) {
     const uint64_t digest = recordsOf(id);
     if (digest != 0 && 2 * ++votes[digest] > consensus_.voters()) majority = digest;
   }
+  for (const ReplicaId id : consensus_.followerIds())
+    if (recordsOf(id) == 0 && isInContact(id)) verdict.missed.push_back(id);
   const bool isUndecided = majority == 0 && votes.size() > 1;
   verdict.isConfirmed = majority != 0 || (!isUndecided && 2 * ableVoters <= consensus_.voters());
   if (isUndecided) verdict.problems.emplace_back("the replicas differ, and no majority agrees");
@@ -187,6 +192,15 @@ void StoreScrub::judgeRecords(Verdict& verdict) {
     spdlog::error("at log entry {}, {}", step_.index, problem);
 }
 
+// Whether to repeat the step for a follower that has missed it. One that has just started drops
+// requests until it knows the leader. Each gets one repetition, so that a slow one delays little.
+bool StoreScrub::awaitsAgain(const Verdict& verdict, std::set<ReplicaId>& repeated) {
+  const size_t before = repeated.size();
+  for (const ReplicaId id : verdict.missed)
+    if (repeated.insert(id).second) late_.erase(id);
+  return repeated.size() > before;
+}
+
 kj::Promise<ReplicaComparison> StoreScrub::compareAll() {
   ReplicaComparison all;
   if (consensus_.voters() == 1) {
@@ -194,13 +208,14 @@ kj::Promise<ReplicaComparison> StoreScrub::compareAll() {
     co_return all;
   }
   late_.clear();
+  std::set<ReplicaId> repeated;
   for (std::optional<std::string> from = ""; from && all.isConfirmed;) {
     Verdict verdict = co_await lead(from);
     for (int attempt = 1; attempt < kScrubAttempts && !verdict.isConfirmed; ++attempt)
       verdict = co_await lead(from);
     all.problems.insert(verdict.problems.begin(), verdict.problems.end());
     all.isConfirmed = verdict.isConfirmed;
-    from = verdict.next;
+    if (!awaitsAgain(verdict, repeated)) from = verdict.next;
   }
   co_return all;
 }

@@ -75,6 +75,7 @@ class StoreScrub {
   struct Verdict {
     std::optional<std::string> next;  // the key of the next step; nothing: the pass is complete
     std::vector<std::string> problems;
+    std::vector<ReplicaId> missed = {};  // followers that are in contact, but were not compared
     bool isConfirmed = true, changesDiffer = false;
   };
 
@@ -83,7 +84,9 @@ class StoreScrub {
   void finish(const ScrubDigest& digest);
   // Without a key it compares only the changes.
   kj::Promise<Verdict> lead(std::optional<std::string> from);
+  bool isInContact(ReplicaId follower) const;
   bool isAwaited(ReplicaId follower) const;
+  bool awaitsAgain(const Verdict& verdict, std::set<ReplicaId>& repeated);
   void judgeRecords(Verdict& verdict);
 
   ReplicaStorage& storage_;
