@@ -82,7 +82,7 @@ std::vector<uint64_t> CheckedCommits::publish() {
   auto commit = readNewest();
   if (commit->meta.transaction == newest()->meta.transaction) return {};  // nothing has changed
   pages_.findMap(commit->reader.get(), commit->meta);
-  auto freed = written_.recordCommit(commit->reader.get(), commit->meta);
+  auto freed = written_.recordCommit(commit->reader.get(), commit->meta, newest()->meta);
   const MutexLock lock(mutex_);
   newest_.swap(commit);
   return freed;

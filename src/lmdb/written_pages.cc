@@ -1,5 +1,7 @@
 #include "lmdb/written_pages.h"
 
+#include <xxhash.h>
+
 #include <string>
 #include <utility>
 
@@ -35,6 +37,11 @@ std::vector<uint64_t> pagesFreedBy(MDB_txn* txn, const LmdbMeta& meta) {
   return pagesOfFreeRecord({static_cast<char*>(value.mv_data), value.mv_size}, meta);
 }
 
+// The sum of these stands for a set of pages.
+uint64_t digestOfPageNumber(uint64_t page) {
+  return XXH3_64bits(&page, sizeof page);
+}
+
 }  // namespace
 
 std::vector<uint64_t> WrittenPages::listFree(const LmdbMeta& last) {
@@ -58,20 +65,44 @@ void WrittenPages::prepare(const LmdbMeta& last) {
   list.get(std::string(sizeof(uint64_t), '\xff'));
 }
 
-std::vector<uint64_t> WrittenPages::recordCommit(MDB_txn* txn, const LmdbMeta& meta) {
+// Of the pages of `last` that are not freed, and are roots or lie directly below a freed one.
+uint64_t WrittenPages::digestOfUnfreed(const LmdbMeta& last, size_t freedPages) {
+  uint64_t digest = 0;
+  for (const auto table : {LmdbTable::kFreeList, LmdbTable::kRecords})
+    pages_.tree(last, table, PageAccess::kUnverified).visitPages([&](uint64_t page) {
+      if (!isFree_[page]) {
+        digest += digestOfPageNumber(page);
+        return false;
+      }
+      if (freedPages-- == 0) throw CorruptPage(page, "is both in use and free");
+      return true;
+    });
+  return digest;
+}
+
+// LMDB frees the page that a header names. So if it has replaced a page that has the contents of
+// another, that page is not among the freed ones. The commit must therefore keep all the others.
+std::vector<uint64_t> WrittenPages::recordCommit(MDB_txn* txn, const LmdbMeta& meta,
+                                                 const LmdbMeta& last) {
   isFree_.resize(meta.lastPage + 1, true);
   auto freed = pagesFreedBy(txn, meta);
   for (const uint64_t page : freed)
     if (!isFree_[page]) pages_.verify(page, PageAccess::kFromDisk);
   std::vector<uint64_t> written;
+  uint64_t digestOfKept = 0;
   for (const auto table : {LmdbTable::kFreeList, LmdbTable::kRecords})
     pages_.tree(meta, table, PageAccess::kUnverified).visitPages([&](uint64_t page) {
-      if (!isFree_[page]) return false;
+      if (!isFree_[page]) {
+        digestOfKept += digestOfPageNumber(page);
+        return false;
+      }
       isFree_[page] = false;
       written.push_back(page);
       return true;
     });
   for (const uint64_t page : freed) isFree_[page] = true;
+  if (digestOfUnfreed(last, freed.size()) != digestOfKept)
+    throw CorruptPage(last.tables[1].root, "leads to a page that has the contents of another");
   forEachRunOfPages(std::move(written),
                     [&](uint64_t first, uint64_t count) { pages_.recordWritten(first, count); });
   return freed;

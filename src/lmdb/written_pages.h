@@ -20,14 +20,16 @@ class WrittenPages {
   void prepare(const LmdbMeta& last);
   // Verifies each page that the commit has replaced, so that no damage moves to a page with a new
   // checksum. Then records the checksums of the new pages. `txn` reads the commit.
-  // Returns the pages that the commit has freed.
-  std::vector<uint64_t> recordCommit(MDB_txn* txn, const LmdbMeta& meta);
+  // `last` is the commit before it. Returns the pages that the commit has freed.
+  std::vector<uint64_t> recordCommit(MDB_txn* txn, const LmdbMeta& meta, const LmdbMeta& last);
   // Reads the whole free list, in no particular order.
   std::vector<uint64_t> listFree(const LmdbMeta& last);
   // The number of pages that the transactions before `pinned` have freed.
   uint64_t countReusable(const LmdbMeta& last, uint64_t pinned);
 
  private:
+  uint64_t digestOfUnfreed(const LmdbMeta& last, size_t freedPages);
+
   CheckedPages& pages_;
   std::vector<bool> isFree_;  // empty until the first transaction
 };

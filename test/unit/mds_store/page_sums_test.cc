@@ -68,7 +68,9 @@ struct Outcomes {
   uint64_t right = 0, wrong = 0, reported = 0;
 };
 
-Outcomes damageRepeatedly(test::Random& random, uint64_t faults, bool usesChecksums) {
+// `damage` has the arguments of test::damaged().
+Outcomes damageRepeatedly(test::Random& random, uint64_t faults, bool usesChecksums,
+                          decltype(test::damaged)* damage = test::damaged) {
   Target target{random};
   const auto readFiles = [&] {
     return Records{{"data.mdb", target.directory.read("data.mdb")},
@@ -82,7 +84,7 @@ Outcomes damageRepeatedly(test::Random& random, uint64_t faults, bool usesChecks
   for (uint64_t fault = 0; fault < faults; ++fault) {
     const std::string victim = random.chance(80) ? "data.mdb" : "data.sums";
     for (const auto& [name, bytes] : good)
-      target.directory.write(name, name == victim ? damaged(bytes, older.at(name), random) : bytes);
+      target.directory.write(name, name == victim ? damage(bytes, older.at(name), random) : bytes);
     try {
       const auto store = target.open(usesChecksums);
       Records model = target.model;
@@ -103,6 +105,20 @@ TEST_CASE("a damaged store gives no wrong record, also after it was changed") {
   CHECK(outcomes.wrong == 0);
   CHECK(outcomes.reported > 0);
   CHECK(outcomes.right > 0);
+}
+
+// LMDB frees the page that a header names, which is not the one that it has read here.
+TEST_CASE("a page that was written to another place gets no valid checksum") {
+  test::Random random(6);  // With few seeds, a commit merges such a page that nothing has verified.
+  const auto misplace = [](std::string file, const std::string&, test::Random& places) {
+    const auto anyPage = [&] { return places.between(0, (file.size() - 1) / kPage) * kPage; };
+    std::string page = file.substr(anyPage(), kPage);
+    page.resize(kPage);
+    return file.replace(anyPage(), kPage, page);
+  };
+  const auto outcomes = damageRepeatedly(random, 1000, true, misplace);
+  CHECK(outcomes.wrong == 0);
+  CHECK(outcomes.reported > 0);
 }
 
 TEST_CASE("without checksums the same faults give a wrong record") {

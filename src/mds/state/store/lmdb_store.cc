@@ -87,7 +87,8 @@ std::string_view toView(const MDB_val& value) {
 class Snapshot final : public View {
  public:
   Snapshot(Environment& environment, PageAccess access)
-      : environment_(environment), commit_(environment.commits->newest()),
+      : environment_(environment),
+        commit_(environment.commits->newest()),
         tree_(environment.commits->pages().tree(commit_->meta, LmdbTable::kRecords, access)) {}
 
   std::optional<std::string_view> get(std::string_view key) const override {
@@ -133,7 +134,8 @@ uint64_t pageBytes(std::string_view meta) {
 class LmdbPin final : public Pin {
  public:
   explicit LmdbPin(Environment& environment)
-      : environment_(environment), view_(environment, PageAccess::kFromDisk),
+      : environment_(environment),
+        view_(environment, PageAccess::kFromDisk),
         meta_(contentOfMeta(view_.meta())) {
     std::lock_guard lock(environment_.mutex);
     environment_.pinned.insert(view_.meta().transaction);
@@ -188,12 +190,12 @@ class WriteTxn final : public Txn {
   }
 
   void put(std::string_view key, std::string_view value) override {
-    environment_.reportingDamage([&] { base_->tree().touchForChange(key, false, shrinkage_); });
+    verifyForChange(key, /*erases=*/false);
     auto keyVal = toVal(key), valueVal = toVal(value);
     check(mdb_put(txn_, environment_.dbi, &keyVal, &valueVal, 0), environment_, "put");
   }
   void erase(std::string_view key) override {
-    environment_.reportingDamage([&] { base_->tree().touchForChange(key, true, shrinkage_); });
+    verifyForChange(key, /*erases=*/true);
     auto keyVal = toVal(key);
     int code = mdb_del(txn_, environment_.dbi, &keyVal, nullptr);
     if (code != MDB_NOTFOUND) check(code, environment_, "erase");
@@ -206,10 +208,22 @@ class WriteTxn final : public Txn {
   }
 
  private:
+  // `shrinkage_` covers only one leaf, so it counts only while the keys ascend.
+  void verifyForChange(std::string_view key, bool erases) {
+    isAscending_ = isAscending_ && key > lastKey_;
+    lastKey_ = key;
+    environment_.reportingDamage([&] {
+      base_->tree().touchForChange(key, erases, shrinkage_);
+      if (erases && !isAscending_) base_->tree().touchForErase(key);
+    });
+  }
+
   Environment& environment_;
   std::optional<Snapshot> base_;  // until the commit
   MDB_txn* txn_ = nullptr;
   LmdbTree::Shrinkage shrinkage_;
+  std::string lastKey_;
+  bool isAscending_ = true;
 };
 
 // LMDB must never be open twice: its own locks would not notice within one process, and two servers
