@@ -46,11 +46,12 @@ Refusal checkFormerMember(const std::string& fsname, const ChainRow& row, uint32
                           const std::map<uint32_t, ListedChains>& listed) {
   if (listed.at(former).isComplete && !listed.at(former).stored.contains(row.id.value)) return {};
   const auto refuse = [&](int error, const std::string& reason) -> Refusal {
-    return {error,
-            fmt::format("nothing has been removed, because {} may have the last copy of data "
-                        "of {} {}: {}; or stop it and run 'tfs ost lost {}' to give up that data",
-                        ostName(fsname, former), row.isGroup() ? "parity group" : "chain",
-                        chainName(row.id), reason, former)};
+    return {
+        error,
+        fmt::format("nothing has been removed, because {0} may have the last copy of data "
+                    "of {1} {2}: {3}; or stop {0} and run 'tfs ost lost {4}' to give up that data",
+                    ostName(fsname, former), row.isGroup() ? "parity group" : "chain",
+                    chainName(row.id), reason, former)};
   };
   for (const ChainMember& member : row.members) {
     const ListedChains& answer = listed.at(member.ost);
@@ -65,7 +66,7 @@ Refusal checkFormerMember(const std::string& fsname, const ChainRow& row, uint32
                      "cannot be read, also in the trash and in snapshots");
   }
   if (row.isRedundant()) return {};
-  return refuse(EAGAIN, "it lacks members; try again when they have been rebuilt");
+  return refuse(EAGAIN, "members are missing; try again when they have been rebuilt");
 }
 
 }  // namespace
