@@ -87,8 +87,7 @@ std::string_view toView(const MDB_val& value) {
 class Snapshot final : public View {
  public:
   Snapshot(Environment& environment, PageAccess access)
-      : environment_(environment),
-        commit_(environment.commits->newest()),
+      : environment_(environment), commit_(environment.commits->newest()),
         tree_(environment.commits->pages().tree(commit_->meta, LmdbTable::kRecords, access)) {}
 
   std::optional<std::string_view> get(std::string_view key) const override {
@@ -134,8 +133,7 @@ uint64_t pageBytes(std::string_view meta) {
 class LmdbPin final : public Pin {
  public:
   explicit LmdbPin(Environment& environment)
-      : environment_(environment),
-        view_(environment, PageAccess::kFromDisk),
+      : environment_(environment), view_(environment, PageAccess::kFromDisk),
         meta_(contentOfMeta(view_.meta())) {
     std::lock_guard lock(environment_.mutex);
     environment_.pinned.insert(view_.meta().transaction);
