@@ -28,6 +28,7 @@ for round in $(seq "$(by_form 1 12)"); do
   expect_soon "$round" repairs_of mds0
 
   echo "-- the damage is older than the checksums"
+  make_leader mds1 # The log of mds0 begins at its repair, so mds2 would catch up by copying its store.
   rot precious "$cluster/mds2/mdt/data.mdb"
   rm "$cluster/mds2/mdt/data.sums"
   minicluster start mds2
