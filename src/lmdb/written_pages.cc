@@ -65,16 +65,18 @@ void WrittenPages::prepare(const LmdbMeta& last) {
   list.get(std::string(sizeof(uint64_t), '\xff'));
 }
 
-// Of the pages of `last` that are not freed, and are roots or lie directly below a freed one.
-uint64_t WrittenPages::digestOfUnfreed(const LmdbMeta& last, size_t freedPages) {
+// Descends from the roots through the pages that are marked as free, and calls `visitFree` for
+// each. Returns the digest of the pages at which it stops.
+uint64_t WrittenPages::digestBelowFree(const LmdbMeta& meta,
+                                       const std::function<void(uint64_t)>& visitFree) {
   uint64_t digest = 0;
   for (const auto table : {LmdbTable::kFreeList, LmdbTable::kRecords})
-    pages_.tree(last, table, PageAccess::kUnverified).visitPages([&](uint64_t page) {
+    pages_.tree(meta, table, PageAccess::kUnverified).visitPages([&](uint64_t page) {
       if (!isFree_[page]) {
         digest += digestOfPageNumber(page);
         return false;
       }
-      if (freedPages-- == 0) throw CorruptPage(page, "is both in use and free");
+      visitFree(page);
       return true;
     });
   return digest;
@@ -89,19 +91,16 @@ std::vector<uint64_t> WrittenPages::recordCommit(MDB_txn* txn, const LmdbMeta& m
   for (const uint64_t page : freed)
     if (!isFree_[page]) pages_.verify(page, PageAccess::kFromDisk);
   std::vector<uint64_t> written;
-  uint64_t digestOfKept = 0;
-  for (const auto table : {LmdbTable::kFreeList, LmdbTable::kRecords})
-    pages_.tree(meta, table, PageAccess::kUnverified).visitPages([&](uint64_t page) {
-      if (!isFree_[page]) {
-        digestOfKept += digestOfPageNumber(page);
-        return false;
-      }
-      isFree_[page] = false;
-      written.push_back(page);
-      return true;
-    });
+  const uint64_t digestOfKept = digestBelowFree(meta, [&](uint64_t page) {
+    isFree_[page] = false;
+    written.push_back(page);
+  });
   for (const uint64_t page : freed) isFree_[page] = true;
-  if (digestOfUnfreed(last, freed.size()) != digestOfKept)
+  size_t unvisited = freed.size();
+  const uint64_t digestOfUnfreed = digestBelowFree(last, [&](uint64_t page) {
+    if (unvisited-- == 0) throw CorruptPage(page, "is both in use and free");
+  });
+  if (digestOfUnfreed != digestOfKept)
     throw CorruptPage(last.tables[1].root, "leads to a page that has the contents of another");
   forEachRunOfPages(std::move(written),
                     [&](uint64_t first, uint64_t count) { pages_.recordWritten(first, count); });

@@ -5,6 +5,7 @@
 #include <lmdb.h>
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "lmdb/checked_pages.h"
@@ -28,7 +29,7 @@ class WrittenPages {
   uint64_t countReusable(const LmdbMeta& last, uint64_t pinned);
 
  private:
-  uint64_t digestOfUnfreed(const LmdbMeta& last, size_t freedPages);
+  uint64_t digestBelowFree(const LmdbMeta& meta, const std::function<void(uint64_t)>& visitFree);
 
   CheckedPages& pages_;
   std::vector<bool> isFree_;  // empty until the first transaction
