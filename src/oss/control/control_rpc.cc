@@ -120,9 +120,23 @@ Task<Found> statOn(DataWorker& worker, uint32_t ost, Wanted wanted, Chain chain)
   co_return found;
 }
 
-Task<Result<std::vector<ChainId>>> chainsOn(DataWorker& worker, uint32_t ost, Mark mark) {
-  ObjectIndex::Reader reader(*worker.ost(ost).index);
-  co_return ChainMarks::chainsWith(mark, reader);
+struct KnownChains {
+  std::vector<uint32_t> stored, damaged;
+  bool hasLostRecords = false;
+};
+
+Task<Result<KnownChains>> chainsOn(DataWorker& worker, uint32_t ost) {
+  ObjectIndex& index = *worker.ost(ost).index;
+  ObjectIndex::Reader reader(index);
+  const auto stored = ChainMarks::chainsWith(Mark::kObject, reader);
+  if (!stored) co_return stored.error();
+  const auto damaged = ChainMarks::chainsWith(Mark::kDamaged, reader);
+  if (!damaged) co_return damaged.error();
+  KnownChains known;
+  for (const ChainId chain : *stored) known.stored.push_back(chain.value);
+  for (const ChainId chain : *damaged) known.damaged.push_back(chain.value);
+  known.hasLostRecords = index.hasLostRecords();
+  co_return known;
 }
 
 // Of this server's state, not of the object's.
@@ -139,7 +153,6 @@ class OssControlServer final : public rpc::OssControl::Server {
         lease_(ost.leases[mdt]),
         grantEra_(ost.grantEras[mdt]),
         disk_(ost.disk),
-        index_(ost.index),
         directory_(ost.directory),
         sessions_(sessions),
         workers_(workers),
@@ -229,11 +242,14 @@ class OssControlServer final : public rpc::OssControl::Server {
   }
 
   kj::Promise<void> listChains(ListChainsContext context) override {
-    context.getResults().setHasLostRecords(index_->hasLostRecords());
-    const auto stored = co_await chainsWith(Mark::kObject);
-    const auto damaged = co_await chainsWith(Mark::kDamaged);
-    context.getResults().setStored(kj::arrayPtr(stored.data(), stored.size()));
-    context.getResults().setDamaged(kj::arrayPtr(damaged.data(), damaged.size()));
+    // The index may wait for the disk, so a worker reads it.
+    const auto known = co_await runOn<Result<KnownChains>>(
+        *workers_.front(), [ost = ost_](DataWorker& worker) { return chainsOn(worker, ost); });
+    KJ_REQUIRE(known.ok(), "cannot read the object index");
+    auto results = context.getResults();
+    results.setStored(kj::arrayPtr(known->stored.data(), known->stored.size()));
+    results.setDamaged(kj::arrayPtr(known->damaged.data(), known->damaged.size()));
+    results.setHasLostRecords(known->hasLostRecords);
   }
 
   kj::Promise<void> truncate(TruncateContext context) override {
@@ -305,17 +321,6 @@ class OssControlServer final : public rpc::OssControl::Server {
  private:
   void requireWorkingDisk() const { KJ_REQUIRE(!disk_.failed, "the disk of this OST has failed"); }
 
-  // The index may wait for the disk, so a worker reads it.
-  kj::Promise<std::vector<uint32_t>> chainsWith(Mark mark) {
-    const auto chains = co_await runOn<Result<std::vector<ChainId>>>(
-        *workers_.front(),
-        [ost = ost_, mark](DataWorker& worker) { return chainsOn(worker, ost, mark); });
-    KJ_REQUIRE(chains.ok(), "cannot read the object index");
-    std::vector<uint32_t> ids;
-    for (const ChainId chain : *chains) ids.push_back(chain.value);
-    co_return std::move(ids);
-  }
-
   // Runs task(worker, ost, part, arguments...) on each worker, with the part that is that worker's.
   template <typename T>
   kj::Promise<kj::Array<T>> runOnAll(auto task, const auto& parts, auto... arguments) {
@@ -345,7 +350,6 @@ class OssControlServer final : public rpc::OssControl::Server {
   const Lease& lease_;
   KnownGrantEra& grantEra_;
   const DiskState& disk_;
-  const std::unique_ptr<ObjectIndex>& index_;
   const std::string directory_;
   SessionTable& sessions_;
   const Workers workers_;
