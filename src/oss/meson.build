@@ -28,7 +28,8 @@ oss_chain_lib = static_library('oss_chain',
   'chain/peer_queries.cc', 'chain/replicas_upkeep.cc',
   include_directories: includes, dependencies: base)
 oss_parity_lib = static_library('oss_parity',
-  'parity/checksum_table.cc', 'parity/fragment_rebuild.cc', 'parity/fragment_repair.cc', 'parity/fragment_sources.cc',
+  'parity/checksum_table.cc', 'parity/fragment_comparison.cc', 'parity/fragment_rebuild.cc',
+  'parity/fragment_repair.cc', 'parity/fragment_sources.cc', 'parity/own_fragment.cc',
   'parity/fragment_release.cc', 'parity/group_member.cc', 'parity/groups.cc', 'parity/groups_upkeep.cc',
   include_directories: includes, dependencies: [base, parity])
 oss_peer_lib = static_library('oss_peer',

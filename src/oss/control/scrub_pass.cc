@@ -19,7 +19,7 @@ namespace trainfs::oss {
 
 namespace {
 
-// FragmentRepair returns EROFS for most errors of the disk.
+// The repair of a fragment returns EROFS for most errors of the disk.
 const char* describeRepairError(int error) {
   return error == EROFS ? "this OST cannot store it" : std::strerror(error);
 }

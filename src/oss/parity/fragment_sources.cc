@@ -288,7 +288,8 @@ Task<bool> FragmentSources::dataConfirms(const ChecksumTable& table, uint64_t bl
   std::vector<std::byte> decoded(kBlockBytes);
   const bool isDecoded =
       co_await decodeFromAll(table.at(block), epoch_.fragment, block, own, decoded.data());
-  co_return isDecoded&& std::memcmp(decoded.data(), own, kBlockBytes) == 0;
+  if (!isDecoded) co_return false;
+  co_return std::memcmp(decoded.data(), own, kBlockBytes) == 0;
 }
 
 // Decodes that block of `fragment` from all other fragments, and from `own` unless it is null.

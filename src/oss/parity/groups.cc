@@ -3,6 +3,7 @@
 
 #include <cerrno>
 
+#include "oss/parity/fragment_comparison.h"
 #include "oss/parity/fragment_repair.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -251,15 +252,17 @@ Task<Result<bool>> Groups::repair(ChainId group, ObjectId fragment,
                                   std::vector<BlockRange> ranges) {
   const auto epoch = findServed(group, fragment);
   if (!epoch) co_return epoch.error();
-  FragmentRepair work(member_, **epoch, fragment);
-  co_return co_await work.repair(std::move(ranges));
+  OwnFragment own(member_, **epoch, fragment);
+  FragmentRepair work(own);
+  co_return co_await work.run(std::move(ranges));
 }
 
 Task<Result<bool>> Groups::compare(ChainId group, ObjectId fragment) {
   const auto epoch = findServed(group, fragment);
   if (!epoch) co_return epoch.error();
-  FragmentRepair work(member_, **epoch, fragment);
-  co_return co_await work.compare();
+  OwnFragment own(member_, **epoch, fragment);
+  FragmentComparison work(own);
+  co_return co_await work.run();
 }
 
 Task<Result<ChainMarks::Page>> Groups::findMissing(ChainId group, ObjectId after) {

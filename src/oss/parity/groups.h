@@ -72,7 +72,7 @@ class Groups {
 
   // None unless the fragment is sealed, and none for a former member, which cannot repair it.
   std::optional<ChainId> groupOfSealed(const ObjectId& fragment);
-  // See FragmentRepair.
+  // See FragmentRepair and FragmentComparison.
   Task<Result<bool>> repair(ChainId group, ObjectId fragment, std::vector<BlockRange> ranges);
   Task<Result<bool>> compare(ChainId group, ObjectId fragment);
   // This member's missing fragments of the objects that other members list after the whole ID

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "oss/parity/fragment_rebuild.h"
 #include "oss/parity/fragment_release.h"
-#include "oss/parity/fragment_repair.h"
 #include "oss/parity/groups.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/fragments.h"
@@ -187,8 +187,9 @@ Task<> Groups::rebuildAll(ChainEpoch& epoch, Pass& pass) {
 Task<> Groups::rebuildOne(ChainEpoch& epoch, ObjectId fragment, Pass& pass, Permits& finished) {
   int error = 0;
   {
-    FragmentRepair work(member_, epoch, fragment);
-    error = (co_await work.rebuild()).errnoOrZero();
+    OwnFragment own(member_, epoch, fragment);
+    FragmentRebuild work(own);
+    error = (co_await work.run()).errnoOrZero();
   }
   if (error == 0 || error == EIO) {
     ++pass.done;
