@@ -3,6 +3,7 @@
 #define FUSE_USE_VERSION 318
 #include <fcntl.h>
 #include <fuse_lowlevel.h>
+#include <poll.h>
 #include <spdlog/fmt/ranges.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
@@ -178,6 +179,10 @@ void KernelMount::serve(std::vector<RequestRecord> repeated) {
       session_, mount_.buffers(), mount_.client().files().writeBack().buffers(), mount_.journal(),
       threads, options_.spinMicroseconds, std::move(repeated),
       [this] { mount_.interrupts().interrupted(); }, ended_);
+  mount_.invalidator().setQueueProbe([this] {
+    pollfd queue{.fd = device(), .events = POLLIN, .revents = 0};
+    return poll(&queue, 1, 0) != 0 || mount_.inFlight().all().size() >= kBackgroundMax;
+  });
 }
 
 int KernelMount::device() const {

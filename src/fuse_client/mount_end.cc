@@ -19,7 +19,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// A process that keeps storing can keep the kernel's write-back going for ever.
+// A process that keeps storing or keeps an old kernel's queue full could delay the end for ever.
 constexpr std::chrono::seconds kFlowTimeout{5};
 
 bool logDropped(FuseMount& mount) {
@@ -52,20 +52,20 @@ bool collectDirtyPages(FuseMount& mount, const KernelMount& kernel,
                        const WaitForForce& waitForForce) {
   using enum PageUse::WriteBack;
   PageInvalidator& pages = mount.invalidator().pages();
-  const auto outcome = std::make_shared<std::atomic<PageUse::WriteBack>>(kStuck);
+  const auto outcome = std::make_shared<std::atomic<PageUse::WriteBack>>(kPending);
   pages.writeBackMappings(
       [waiting = std::weak_ptr(outcome),
        flowsSince = std::optional<Clock::time_point>()](PageUse::WriteBack state) mutable {
         const auto result = waiting.lock();
         if (!result) return false;
-        if (state == kStuck) flowsSince.reset();
+        if (state == kPending) flowsSince.reset();
         if (state == kFlowing && !flowsSince) flowsSince = Clock::now();
         if (state != kIdle && (!flowsSince || Clock::now() - *flowsSince < kFlowTimeout))
           return true;
         *result = state;
         return false;
       });
-  const auto isOver = [&] { return *outcome != kStuck || !kernel.isConnected(); };
+  const auto isOver = [&] { return *outcome != kPending || !kernel.isConnected(); };
   const bool isCollected =
       pollUnlessForced(isOver, waitForForce) && *outcome == kIdle && kernel.isConnected();
   // The connection also ends when its last user has closed its files.
@@ -79,7 +79,8 @@ bool sendLastChanges(FuseMount& mount, const WaitForForce& waitForForce) {
   suspendQueueing(client);
   std::weak_ptr<void> sending;
   const auto isDone = [&client, &sending] {
-    if (!hasUnsent(client)) return true;
+    // The abort may have overtaken a write-back that the client had just read.
+    if (!hasUnsent(client)) return client.mappedWrites().isIdle();
     // A write that has waited for a buffer can take one after the flush.
     if (sending.expired()) {
       const auto token = std::make_shared<int>();

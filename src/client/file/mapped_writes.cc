@@ -25,6 +25,7 @@ struct MappedWrites::Write {
 
 void MappedWrites::write(const InodePtr& inode, uint64_t offsetBytes,
                          std::span<const std::byte> data, Answer<size_t> answer) {
+  ++unfinishedWrites_;
   auto write = std::make_shared<Write>();
   write->inode = inode;
   write->offsetBytes = offsetBytes;
@@ -91,6 +92,7 @@ void MappedWrites::finish(const WritePtr& write) {
     LossView(inode).add(Errno(error));
   }
   inode.writes.stored(write->ticket);
+  --unfinishedWrites_;
   if (answer) return answer(error == 0 ? Result<size_t>(bytes) : Errno(error));
   earlyBytes_ -= bytes;
   --earlyWrites_;

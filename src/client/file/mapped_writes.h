@@ -24,6 +24,8 @@ class MappedWrites {
              Answer<size_t> answer);
   // True if the OSTs have everything that was answered.
   bool isSettled() const { return earlyWrites_ == 0; }
+  // True if no write is in progress, answered or not.
+  bool isIdle() const { return unfinishedWrites_ == 0; }
 
  private:
   struct Write;
@@ -35,7 +37,7 @@ class MappedWrites {
 
   FileWrites& writes_;
   Alarms& alarms_;
-  std::atomic<size_t> earlyWrites_{0}, earlyBytes_{0};
+  std::atomic<size_t> unfinishedWrites_{0}, earlyWrites_{0}, earlyBytes_{0};
 };
 
 }  // namespace trainfs::client

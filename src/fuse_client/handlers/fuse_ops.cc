@@ -17,7 +17,7 @@ namespace {
 constexpr uint32_t kReadaheadBytes = 4 << 20;
 // Read-ahead, write-back and asynchronous direct requests in flight. From the lower number on, the
 // kernel reads ahead only what a process waits for. At the higher one, all of them wait.
-constexpr uint32_t kCongestedAt = 128, kBackgroundMax = 1024;
+constexpr uint32_t kCongestedAt = 128;
 
 struct Feature {
   uint64_t flag;

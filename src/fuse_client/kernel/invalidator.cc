@@ -12,6 +12,8 @@
 #include <chrono>
 #include <utility>
 
+#include "fuse_client/kernel/kernel_features.h"
+
 namespace trainfs::client {
 
 Invalidator::Invalidator(Inodes& inodes, Statistics& statistics)
@@ -29,9 +31,23 @@ Invalidator::~Invalidator() {
 void Invalidator::setSession(fuse_session* session) {
   std::unique_lock lock(mutex_);
   session_ = session;
+  if (session == nullptr) queueProbe_ = nullptr;
   changed_.wait(lock, [&] { return !busy_; });
   lock.unlock();
   if (session == nullptr) leases_.stop();
+}
+
+void Invalidator::setQueueProbe(std::function<bool()> probe) {
+  const std::lock_guard lock(mutex_);
+  queueProbe_ = std::move(probe);
+}
+
+std::function<bool()> Invalidator::probeIfKernelIsOld() {
+  if (isLinuxAtLeast(6, 16)) return nullptr;
+  return [this] {
+    const std::lock_guard lock(mutex_);
+    return !queueProbe_ || queueProbe_();
+  };
 }
 
 bool Invalidator::isIdle() {

@@ -27,6 +27,8 @@ class Invalidator final : public UpperCache {
   // From then on there is a kernel to talk to. Before, invalidation has nothing to do. nullptr: no
   // more.
   void setSession(fuse_session* session);
+  // For PageInvalidator::Kernel::hasQueuedRequests. It is called until setSession(nullptr).
+  void setQueueProbe(std::function<bool()> probe);
   NameLeases& leases() { return leases_; }
   PageInvalidator& pages() { return pages_; }
   // No invalidation of names or attributes is waiting or running.
@@ -59,6 +61,7 @@ class Invalidator final : public UpperCache {
   void finish(Job job);
   void dropPages(InodeId inode, FileRange range);
   void raiseSize(InodeId inode, uint64_t sizeBytes);
+  std::function<bool()> probeIfKernelIsOld();
 
   const std::chrono::steady_clock::time_point startedAt_ = std::chrono::steady_clock::now();
   Inodes& inodes_;
@@ -69,9 +72,11 @@ class Invalidator final : public UpperCache {
   std::deque<Job> jobs_;
   std::unordered_set<InodeId> stalePages_;
   std::atomic<fuse_session*> session_{nullptr};  // changed under the mutex
+  std::function<bool()> queueProbe_;
   bool busy_ = false, stopping_ = false;
   PageInvalidator pages_{{[this](InodeId id, FileRange range) { dropPages(id, range); },
-                          [this](InodeId id, uint64_t sizeBytes) { raiseSize(id, sizeBytes); }}};
+                          [this](InodeId id, uint64_t sizeBytes) { raiseSize(id, sizeBytes); },
+                          probeIfKernelIsOld()}};
   std::thread thread_;
 };
 

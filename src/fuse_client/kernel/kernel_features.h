@@ -15,6 +15,8 @@
 namespace trainfs::client {
 
 inline constexpr const char* kWhyNoPassthrough = "not used, because local_reads is faster";
+// The kernel holds back further read-ahead, write-back and asynchronous direct I/O.
+inline constexpr uint32_t kBackgroundMax = 1024;
 
 // For behavior that neither a flag nor the protocol version announces.
 inline bool isLinuxAtLeast(unsigned major, unsigned minor) {

@@ -93,20 +93,33 @@ void PageInvalidator::extend(InodeId inode, uint64_t sizeBytes, Completion done)
   add({inode, {0, sizeBytes}, true, std::move(done)});
 }
 
-void PageInvalidator::writeBackMappings(AfterWriteBack repeats) {
+void PageInvalidator::writeBackMappings(const AfterWriteBack& repeats) {
+  for (const auto& file : filesToWriteBack()) file.second->beginWriteBack();
+  writeBackOnce(repeats);
+}
+
+void PageInvalidator::writeBackOnce(const AfterWriteBack& repeats) {
   const auto files = filesToWriteBack();
-  const auto worstState = [files] {
-    auto worst = PageUse::WriteBack::kIdle;
-    for (const auto& file : files) worst = std::max(worst, file.second->writeBack(Clock::now()));
-    return worst;
-  };
   // An earlier invalidation that is blocked makes this one do nothing.
-  const Completion completion =
-      makeWaiter([this, worstState, before = worstState(), repeats]() mutable {
-        if (repeats(std::max(before, worstState())))
-          completions_.after(kWriteBackPause, [this, repeats] { writeBackMappings(repeats); });
-      });
+  const auto before = stateOfWriteBack(files);
+  const Completion completion = makeWaiter([this, files, before, repeats] {
+    if (repeats(std::max(before, stateOfWriteBack(files))))
+      completions_.after(kWriteBackPause, [this, repeats] { writeBackOnce(repeats); });
+  });
   for (const auto& file : files) invalidate(file.first, kAllPages, completion);
+}
+
+// It looks in the order in which a request passes: at the kernel's queue, and then at the files.
+PageUse::WriteBack PageInvalidator::stateOfWriteBack(const Files& files) const {
+  using enum PageUse::WriteBack;
+  const auto now = Clock::now();
+  const bool hidesWriteBack = kernel_.hasQueuedRequests != nullptr;
+  auto worst = hidesWriteBack && !files.empty() && kernel_.hasQueuedRequests() ? kFlowing : kIdle;
+  for (const auto& file : files) {
+    worst = std::max(worst, file.second->writeBack(now));
+    if (hidesWriteBack) worst = std::max(worst, file.second->writeBackBehindTruncation(now));
+  }
+  return worst;
 }
 
 bool PageInvalidator::isNotifying() {

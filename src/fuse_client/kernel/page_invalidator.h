@@ -29,10 +29,13 @@ class PageInvalidator {
   // Each thread beyond the first few is blocked by a different request. At the limit, work waits.
   static constexpr size_t kThreadsMax = 2048;
 
-  // The notifications, which may block.
   struct Kernel {
+    // The notifications, which may block.
     std::function<void(InodeId, FileRange)> invalidate;
     std::function<void(InodeId, uint64_t sizeBytes)> extend;  // takes effect before it can block
+    // Whether it may have requests that the client has not read. Only for a kernel before Linux
+    // 6.16, whose invalidations pass the pages of a write-back that it has only queued.
+    std::function<bool()> hasQueuedRequests = nullptr;
   };
   // Released when the work is done, but never on a thread that sends notifications. It may reply to
   // a request, and over io_uring that thread would then have to deliver the next request.
@@ -55,7 +58,7 @@ class PageInvalidator {
   // files. Unless `repeats` gets kIdle, the kernel may still have some. It does all that again for
   // as long as `repeats` returns true.
   using AfterWriteBack = std::function<bool(PageUse::WriteBack)>;
-  void writeBackMappings(AfterWriteBack repeats);
+  void writeBackMappings(const AfterWriteBack& repeats);
   bool isNotifying();  // a thread is in the kernel, also if nothing waits for it any more
 
  private:
@@ -84,6 +87,8 @@ class PageInvalidator {
     std::unordered_map<InodeId, OpenFile> files GUARDED_BY(mutex);
   };
 
+  void writeBackOnce(const AfterWriteBack& repeats);
+  PageUse::WriteBack stateOfWriteBack(const Files& files) const;
   void add(Task task);
   void work(Worker& worker);
   void perform(Worker& worker, Task task, std::unique_lock<std::mutex>& lock);

@@ -41,7 +41,7 @@ PageUse::Held PageUse::hold(Kind kind, FileRange range, Clock::time_point now) {
   range = pagesOf(range);
   std::lock_guard lock(mutex_);
   if (kind == Kind::kFill) {
-    mayHavePages_ = true;
+    mayHavePages_ = hasNewPages_ = true;
     if (invalidated_) refilled_ = hullOf(refilled_, range);
     // The kernel cannot read into a page that a write has locked.
     for (auto& other : locks_)
@@ -50,6 +50,8 @@ PageUse::Held PageUse::hold(Kind kind, FileRange range, Clock::time_point now) {
   const auto held = locks_.insert(locks_.end(), {kind, range, now});
   return {&*held, [self = shared_from_this(), held](Lock*) {
             std::lock_guard inner(self->mutex_);
+            if (held->kind == Kind::kWriteBack) self->writeBackEnded_ = Clock::now();
+            if (held->kind == Kind::kTruncation) self->truncationEnded_ = Clock::now();
             self->locks_.erase(held);
           }};
 }
@@ -102,6 +104,7 @@ PageUse::Write PageUse::beginWrite(FileRange range, bool cached) {
   std::lock_guard lock(mutex_);
   const bool shields = cached ? overlap(refilled_, range) : mayHavePages_ && dirtiers_ != 0;
   mayHavePages_ |= cached;
+  hasNewPages_ |= cached;
   return {range, cached, shields};
 }
 
@@ -190,18 +193,6 @@ bool PageUse::endDetour(const Detour& detour) {
   return detour.forDirtyPages && std::exchange(owesInvalidation_, false);
 }
 
-PageUse::WriteBack PageUse::writeBack(Clock::time_point now) {
-  const std::lock_guard lock(mutex_);
-  if (dirtyDetours_ != 0) return WriteBack::kStuck;
-  WriteBack state = WriteBack::kIdle;
-  for (const Lock& each : locks_) {
-    if (each.kind != Kind::kWriteBack) continue;
-    if (now - each.since >= kWriteBackPatience) return WriteBack::kStuck;
-    state = WriteBack::kFlowing;
-  }
-  return state;
-}
-
 bool PageUse::hasStuckDirtyPages(Clock::time_point now) const {
   return dirtiers_ != 0 && std::ranges::any_of(locks_, [now](const Lock& each) {
            return (each.kind == Kind::kWriteBack && now - each.since >= kWriteBackPatience) ||
@@ -214,6 +205,36 @@ bool PageUse::isBusy(FileRange range) const {
     return (each.kind == Kind::kFill || each.kind == Kind::kWriteBack) &&
            overlap(each.range, range);
   });
+}
+
+// ---- the write-back of all dirty pages ----
+
+void PageUse::beginWriteBack() {
+  const std::lock_guard lock(mutex_);
+  hasNewPages_ = false;
+}
+
+PageUse::WriteBack PageUse::stateOf(Kind kind, Clock::time_point lastEnd,
+                                    Clock::time_point now) const {
+  WriteBack state = now - lastEnd < kWriteBackGap ? WriteBack::kFlowing : WriteBack::kIdle;
+  for (const Lock& each : locks_) {
+    if (each.kind != kind) continue;
+    if (now - each.since >= kWriteBackPatience) return WriteBack::kPending;
+    state = WriteBack::kFlowing;
+  }
+  return state;
+}
+
+PageUse::WriteBack PageUse::writeBack(Clock::time_point now) {
+  const std::lock_guard lock(mutex_);
+  if (dirtyDetours_ != 0) return WriteBack::kPending;
+  const WriteBack state = stateOf(Kind::kWriteBack, writeBackEnded_, now);
+  return state == WriteBack::kFlowing && !hasNewPages_ ? WriteBack::kPending : state;
+}
+
+PageUse::WriteBack PageUse::writeBackBehindTruncation(Clock::time_point now) {
+  const std::lock_guard lock(mutex_);
+  return stateOf(Kind::kTruncation, truncationEnded_, now);
 }
 
 }  // namespace trainfs::client

@@ -30,6 +30,8 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
   static constexpr std::chrono::milliseconds kFillPatience{100}, kFillPatienceMax{800};
   // And for dirty pages that the kernel cannot write back.
   static constexpr std::chrono::milliseconds kWriteBackPatience{1000}, kTruncationPatience{100};
+  // After a reply, the kernel can take a moment to send the write-back that has waited for it.
+  static constexpr std::chrono::milliseconds kWriteBackGap{100};
 
   // A request that an invalidation may have to wait for.
   struct Lock {
@@ -89,16 +91,25 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
   std::optional<Detour> detour(FileRange range, Clock::duration blocked, Clock::time_point now);
   // The invalidation for which there was a detour has returned. True: invalidate all pages again.
   bool endDetour(const Detour& detour);
-  // Whether the kernel may have modified pages that an invalidation does not wait for. Before Linux
-  // 6.16, it passes the pages of a write-back that the kernel has only queued.
-  enum class WriteBack : uint8_t { kIdle, kFlowing, kStuck };
+
+  // ---- the write-back of all dirty pages ----
+  // Whether the kernel may have modified pages that an invalidation does not wait for.
+  enum class WriteBack : uint8_t {
+    kIdle,
+    kFlowing,  // A process may keep that going for ever.
+    kPending,  // It ends once the servers have answered.
+  };
+  void beginWriteBack();
   WriteBack writeBack(Clock::time_point now);
+  // What the kernel may be holding back for a truncation.
+  WriteBack writeBackBehindTruncation(Clock::time_point now);
 
  private:
   // These need the mutex.
   std::vector<FileRange> withoutSkipped(FileRange range, Clock::time_point now);
   bool hasStuckDirtyPages(Clock::time_point now) const;
   bool isBusy(FileRange range) const;
+  WriteBack stateOf(Lock::Kind kind, Clock::time_point lastEnd, Clock::time_point now) const;
 
   std::atomic<int64_t> sizeSettings_{-1};  // unknown after a restart
 
@@ -114,6 +125,11 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
 
   uint32_t detours_ = 0, dirtyDetours_ = 0;
   bool owesInvalidation_ = false;
+
+  // The kernel has read or written a page since beginWriteBack(). Only then can a process have
+  // stored into a page that was invalidated.
+  bool hasNewPages_ = false;
+  Clock::time_point writeBackEnded_, truncationEnded_;
 
   FileRange timedOut_;
   Clock::time_point timedOutAt_;

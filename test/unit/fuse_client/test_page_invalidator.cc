@@ -1,3 +1,4 @@
+#include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <future>
@@ -85,6 +86,49 @@ TEST_CASE_METHOD(PagesFixture, "pages: what a write leaves to be dropped", "[fus
   use->hold(Kind::kFill, third, start);
   CHECK(dropped(true, true, true) == FileRange{0, 3 * page});
   CHECK_FALSE(dropped(true, true, true));
+}
+
+TEST_CASE_METHOD(PagesFixture, "pages: write-back is finite unless the kernel gets new pages",
+                 "[fuse]") {
+  using enum PageUse::WriteBack;
+  use->hold(Kind::kFill, third, start);
+  use->beginWriteBack();
+  CHECK(use->writeBack(start) == kIdle);
+  auto write = use->hold(Kind::kWriteBack, third, start);
+  CHECK(use->writeBack(start) == kPending);
+  use->hold(Kind::kFill, third, start);
+  CHECK(use->writeBack(start) == kFlowing);
+  CHECK(use->writeBack(start + PageUse::kWriteBackPatience) == kPending);
+
+  write.reset();
+  CHECK(use->writeBack(start) == kFlowing);
+  CHECK(use->writeBack(PageUse::Clock::now() + PageUse::kWriteBackGap) == kIdle);
+}
+
+TEST_CASE("pages: an old kernel may have write-back that the client has not received", "[fuse]") {
+  using enum PageUse::WriteBack;
+  std::atomic<bool> hasQueued = true;
+  PageInvalidator pages({.invalidate = [](InodeId, FileRange) {},
+                         .extend = [](InodeId, uint64_t) {},
+                         .hasQueuedRequests = [&] { return hasQueued.load(); }});
+  const auto writeBack = [&pages] {
+    const auto outcome = std::make_shared<std::promise<PageUse::WriteBack>>();
+    pages.writeBackMappings([outcome](PageUse::WriteBack state) {
+      outcome->set_value(state);
+      return false;
+    });
+    return outcome->get_future().get();
+  };
+  CHECK(writeBack() == kIdle);
+  bool isFirst = false;
+  const auto use = pages.open({1}, isFirst);
+  use->opened(/*dirtiesPages=*/true, /*dropsPages=*/false);
+  CHECK(writeBack() == kFlowing);
+  hasQueued = false;
+  CHECK(writeBack() == kIdle);
+  const auto truncation =
+      use->hold(PageUse::Lock::Kind::kTruncation, {}, PageUse::Clock::now() - 1min);
+  CHECK(writeBack() == kPending);
 }
 
 TEST_CASE("pages: a blocked invalidation holds up no other file", "[fuse]") {
