@@ -190,12 +190,19 @@ kj::Promise<void> ManagerService::awaitSpace() {
   const auto begun = parts_.timer.now();
   // A renewal carries the report. One that arrives right now was made before this call.
   const auto renewed = begun + kSettlePoll + parts_.options.ostTerm;
+  // Without the OSTs that a new leader still waits for, any pool could seem balanced.
+  const auto isReturning = [&](const auto& entry) {
+    return entry.second.awaited || parts_.osts.isExpected(entry.second);
+  };
   const auto isStale = [&](const auto& entry) {
-    return entry.second.active && entry.second.leaseUntil < renewed;
+    return isReturning(entry) || (entry.second.active && entry.second.leaseUntil < renewed);
   };
   while (parts_.timer.now() < begun + kSpaceWaitMax &&
          std::ranges::any_of(parts_.osts.all(), isStale))
     co_await parts_.timer.afterDelay(kSettlePoll);
+  if (std::ranges::any_of(parts_.osts.all(), isReturning))
+    kj::throwFatalException(
+        KJ_EXCEPTION(OVERLOADED, "some OSTs have not registered with the new leader yet"));
 }
 
 }  // namespace trainfs::mds
