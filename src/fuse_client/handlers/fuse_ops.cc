@@ -15,8 +15,8 @@ namespace trainfs::client {
 namespace {
 
 constexpr uint32_t kReadaheadBytes = 4 << 20;
-// Read-ahead, write-back and asynchronous direct requests in flight. From the lower number on, the
-// kernel reads ahead only what a process waits for. At the higher one, all of them wait.
+// Read-ahead, write-back and asynchronous direct requests in flight. From this number on, the
+// kernel reads ahead only what a process waits for. At kBackgroundMax, all of them wait.
 constexpr uint32_t kCongestedAt = 128;
 
 struct Feature {
