@@ -199,6 +199,7 @@ func (r *request) end(err error) error {
 	switch failure.Reason {
 	case Denied, Unavailable, Misconfigured:
 		b.setProblem(failure.Message)
+	case Unsupported: // Wrong credentials get the same refusal of an optional request, so it does not end a problem.
 	default:
 		b.setProblem("")
 	}

@@ -102,6 +102,24 @@ func TestReadOnlyPolicyMeansNoVersioning(t *testing.T) {
 	}
 }
 
+func TestRefusedOptionalRequestKeepsTheProblem(t *testing.T) {
+	for _, status := range []int{http.StatusForbidden, http.StatusNotImplemented} {
+		bucket := bucketWith(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("versioning") {
+				w.WriteHeader(status)
+			} else {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		})
+		if _, _, err := bucket.Ping(t.Context(), limit.Rank{}); !Is(err, Denied) {
+			t.Fatal(err)
+		}
+		if _, err := bucket.Versioning(t.Context(), limit.Rank{}); err != nil || !strings.Contains(bucket.Problem(), "access is denied") {
+			t.Errorf("HTTP %d: the error is %v, and the problem is %q", status, err, bucket.Problem())
+		}
+	}
+}
+
 func TestArchivedObjectFailsTheCheck(t *testing.T) {
 	bucket := bucketWith(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("ETag", `"e"`)
