@@ -7,6 +7,7 @@ export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDE
 go test -vet=off ./internal/...
 if [ "$TRAINFS_FORM" = full ]; then
   for target in keys.FuzzToPath keys.FuzzShadows config.FuzzParse; do
-    go test -vet=off -run '^$' -fuzz "^${target#*.}\$" -fuzztime 5s -parallel 1 "./internal/${target%.*}"
+    # With a duration in place of the count, Go can report its own deadline as a failure.
+    go test -vet=off -run '^$' -fuzz "^${target#*.}\$" -fuzztime 50000x -parallel 1 "./internal/${target%.*}"
   done
 fi

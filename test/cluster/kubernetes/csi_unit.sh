@@ -5,6 +5,7 @@ start_cluster 1
 TRAINFS_TEST_MOUNT=$mnt TRAINFS_TEST_TFS=$tfs go test -vet=off ./...
 if [ "$TRAINFS_FORM" = full ]; then
   for target in FuzzID FuzzParameters FuzzLocate FuzzMountOptions FuzzConfig; do
-    go test -vet=off -run '^$' -fuzz "^$target\$" -fuzztime 5s -parallel 1 ./internal/volume
+    # With a duration in place of the count, Go can report its own deadline as a failure.
+    go test -vet=off -run '^$' -fuzz "^$target\$" -fuzztime 50000x -parallel 1 ./internal/volume
   done
 fi
