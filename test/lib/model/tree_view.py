@@ -216,8 +216,12 @@ class View:
             raise OSError(ctypes.get_errno(), "fallocate")
 
     def copy(self, slot, other, length, offset, to):
-        os.fstat(self.handles[slot])  # as programs do; the kernel copies up to the size that it has heard of
-        return os.copy_file_range(self.handles[slot], self.handles[other], length, offset, to)
+        status = os.fstat(self.handles[slot])  # as programs do; the kernel copies up to the size that it has heard of
+        # The kernel can ignore a lower size in that reply, and then sees an overlap beyond the end of the file.
+        if abs(offset - to) < length:
+            length = min(length, max(status.st_size - offset, 0))
+        copied = os.copy_file_range(self.handles[slot], self.handles[other], length, offset, to)
+        return (status.st_size if stat.S_ISREG(status.st_mode) else None), copied
 
     def fsync(self, slot):
         os.fsync(self.handles[slot])
