@@ -24,6 +24,8 @@ expect_soon manager0 manager_status manager
 command=$!
 has_begun() { have_exited $command || [ "$(manager_status job message 2>/dev/null)" = "measuring the OSTs" ]; }
 until_true 60 has_begun
+sleep 8 # Nothing must happen. The MDS waits 5 s for space reports, and then the manager has to ask again.
+! have_exited $command || fail "the job has ended without the OSTs: $(cat outcome)"
 kill -CONT "${pids[@]}"
 wait $command || fail "tfs rebalance: $(cat outcome)"
 has_moved || fail "the job has ended without a move: $(cat outcome)"
