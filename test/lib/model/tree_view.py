@@ -218,7 +218,7 @@ class View:
     def copy(self, slot, other, length, offset, to):
         status = os.fstat(self.handles[slot])  # as programs do; the kernel copies up to the size that it has heard of
         # The kernel can ignore a lower size in that reply, and then sees an overlap beyond the end of the file.
-        if abs(offset - to) < length:
+        if abs(offset - to) < length and os.path.samestat(status, os.fstat(self.handles[other])):
             length = min(length, max(status.st_size - offset, 0))
         copied = os.copy_file_range(self.handles[slot], self.handles[other], length, offset, to)
         return (status.st_size if stat.S_ISREG(status.st_mode) else None), copied
