@@ -12,6 +12,7 @@ until_true 60 caching a
 until_true 60 caching b
 python3 - "$seed" "$build/src/fuse_client/trainfs-client" <<'PYTHON'
 import contextlib, os, random, subprocess, sys
+from pinned_pages import pin_files, pin_range
 from raw import until
 MIB = 1 << 20
 SIZE = 4 * MIB
@@ -63,8 +64,12 @@ late, shared, small, sliced = make("late", 1), make("shared", 1), make("small", 
 
 with costs("weights", fetched=1, streamed=0):
     read(weights)
-with costs("the first epoch, of which three files fit", fetched=11, streamed=8):
-    read(dataset)
+pin_files(weights)
+with costs("the first epoch's three files that fit", fetched=3, streamed=0):
+    read(dataset[:3])
+pin_files(dataset[:3])
+with costs("the rest of the first epoch", fetched=8, streamed=8):
+    read(dataset[3:])
 with costs("calls that end within pages", fetched=5, streamed=5):
     read(once[:5], 100_001)
 assert statistic("counter", "memory_cache.bytes") < 32 * MIB, "the memory cache grows for data that is read once"
@@ -78,6 +83,7 @@ with costs("the third epoch", fetched=0, streamed=8):
 
 with costs("weights that come late, and fill the page cache from the memory cache", fetched=1, streamed=1):
     read(late * 2)
+pin_files(late)
 with open(shared[0], "rb", buffering=0) as first, open(shared[0], "rb", buffering=0) as second:
     with costs("the first of two readers", fetched=1, streamed=1):
         check(first)
@@ -85,6 +91,7 @@ with open(shared[0], "rb", buffering=0) as first, open(shared[0], "rb", bufferin
         read(once[5:])
     with costs("the second reader", fetched=0, streamed=0):
         check(second)
+    pin_range(second.fileno(), SIZE)
 requests = statistic("timer", "request.read")
 read(weights + late + shared + dataset[:3])
 assert statistic("timer", "request.read") == requests, "some pages have left the page cache"

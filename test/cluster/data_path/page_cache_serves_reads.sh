@@ -9,6 +9,7 @@ start_cluster 2 "$WORK/a" "$WORK/b"
 until_true 60 caching a
 python3 - "$seed" <<'PYTHON'
 import contextlib, io, mmap, os, random, sys, zipfile
+from pinned_pages import pin_range
 from raw import until
 KIB, MIB = 1 << 10, 1 << 20
 choice = random.Random(int(sys.argv[1]))
@@ -38,14 +39,16 @@ def counted(what):
     counts.update({name: now - before.get(name, 0) for name, now in statistics().items()})
     print(what, {name: counts[name] for name in ("request.read", "ost.read", "bytes.fetched", "memory_cache.bytes")})
 
-def read_in_small_pieces(path):
+def read_in_small_pieces(path, pins=False):
     with open(path, "rb", buffering=0) as file:
         for at in range(0, 8 * MIB, 8 * KIB):
             assert file.read(8 * KIB) == data[at:at + 8 * KIB]
+        if pins:
+            pin_range(file.fileno(), 8 * MIB)
 
 path = make("large", data, 513 * MIB)
 with counted("first pass") as counts:
-    read_in_small_pieces(path)
+    read_in_small_pieces(path, pins=True)
 assert counts["request.read"] <= 100 and counts["memory_cache.bytes"] == 0
 with counted("second pass") as counts:
     read_in_small_pieces(path)

@@ -16,6 +16,7 @@ import time
 import lmdb
 import numpy
 
+from pinned_pages import pin_range
 from time_limits import HANG_SECONDS
 from tree_view import Mapping
 
@@ -168,6 +169,7 @@ def mapping_again_fetches_nothing():
         make(f"{OTHER}/again{first}", b"x" * 4 * MIB)
         path, cold = f"{ONE}/again{first}", fetched_bytes()
         kept = open_cached(path, first)
+        pin_range(kept, 4 * MIB)
         warm = fetched_bytes()
         assert warm != cold
         touch(kept)
