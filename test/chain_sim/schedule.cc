@@ -515,22 +515,28 @@ void Schedule::heal() {
   }
 }
 
-// The head of two copies has crashed with a shorter file, and the other cannot read all the blocks
-// that it lacks. The head cannot tell a truncation from a fault of its disk, so both copies stay.
+// A head has crashed with a shorter file, and its only witness cannot read all the blocks that it
+// lacks. The head cannot tell a truncation from a fault of its disk, so both copies stay.
 bool Schedule::hasLostEnd(const Object& object) const {
   const ChainRow& row = mdt_.row(object.chain);
-  if (row.copies() != 2 || row.serving() != 1) return false;
-  const auto own = cluster_.nodes[row.head()->ost].disk.find(object.id);
-  if (!own) return false;
-  return std::ranges::any_of(row.members, [&](const ChainMember& member) {
-    const auto other = cluster_.nodes[member.ost].disk.find(object.id);
-    if (!member.complete || !other || other->cells <= own->cells) return false;
-    for (uint32_t cell = 0; cell < other->cells; ++cell)
-      if (other->isCorrupt(cell) &&
-          kBorders[cell] / kBlockBytes >= kBorders[own->cells] / kBlockBytes)
-        return true;
-    return false;
+  if (row.serving() != 1) return false;
+  const Node& head = cluster_.nodes[row.head()->ost];
+  const auto own = head.disk.find(object.id);
+  const auto epoch = head.server ? head.server->epochOf(row.id) : nullptr;
+  if (!own || !epoch) return false;
+  // As at the start of the epoch, because an activation makes the witness incomplete.
+  auto witnesses = epoch->row.members;
+  std::erase_if(witnesses, [&](const ChainMember& member) {
+    return member.ost == head.ost || !member.complete || member.isNew;
   });
+  if (witnesses.size() != 1) return false;
+  const auto other = cluster_.nodes[witnesses.front().ost].disk.find(object.id);
+  if (!other || other->cells <= own->cells) return false;
+  for (uint32_t cell = 0; cell < other->cells; ++cell)
+    if (other->isCorrupt(cell) &&
+        kBorders[cell] / kBlockBytes >= kBorders[own->cells] / kBlockBytes)
+      return true;
+  return false;
 }
 
 std::string Schedule::whyNotWhole() const {

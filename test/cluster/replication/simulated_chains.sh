@@ -7,8 +7,8 @@ sim=$build/test/chain_sim/chain_sim
 
 # Rare schedules with votes: a read error, a write error, a removal during a tie, a late member after kills, a full disk,
 # a rebuild just before the third copy returns, the removal of an object whose vote has failed, a scrub that outlasts its epoch,
-# and a last member that was asked to resign.
-for rare in 605 420 6305 106004 107864 143695 147548 5512316 22986; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
+# a last member that was asked to resign, and a lost end whose only witness is corrupt, with two copies and during a rebuild.
+for rare in 605 420 6305 106004 107864 143695 147548 5512316 22986 11788 974698409; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
 
 # Corrupt records: on a member that returns and becomes the head, twice on a head that serves alone, and during a scrub.
 for rare in 43 6 67 8004156; do "$sim" --seed $rare >"$WORK/rare" || fail "$(cat "$WORK/rare")"; done
