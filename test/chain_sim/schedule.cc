@@ -34,6 +34,12 @@ History::Values valuesOf(const FilePtr& file) {
   return values;
 }
 
+oss::FailedVote failedVoteOf(const Disk& disk, const Object& object) {
+  const auto list = disk.unprovenLists.find(object.id);
+  if (list == disk.unprovenLists.end()) return {};
+  return oss::decodeUnprovenList(0, list->second).failedVote;
+}
+
 std::string describeFile(const FilePtr& file) {
   return file ? file->describe() : "missing";
 }
@@ -508,35 +514,52 @@ void Schedule::heal() {
     if (world_.now() > end) world_.fail("invariant 5: long after the last fault, " + reason);
     if (world_.now() < end - (kHealingMax / 2)) continue;
     for (Object& object : cluster_.objects) {
-      if (object.destroying > 0 || !hasLostEnd(object)) continue;
-      world_.trace("the operator removes object %u, whose end no member can read", object.number);
-      clients_.startChange(object, oss::PeerOp::kDestroy);
+      if (object.destroying > 0) continue;
+      if (const auto witness = witnessOfLostEnd(object)) removeWithLostEnd(object, *witness);
     }
   }
 }
 
+// First the head restarts, so that a later epoch votes too.
+void Schedule::removeWithLostEnd(Object& object, uint32_t witness) {
+  const Disk& disk = cluster_.nodes[witness].disk;
+  const uint32_t cells = disk.find(object.id)->cells;
+  // A complete witness can become the head, where the MDS then repeats its truncation.
+  const bool wasComplete = mdt_.row(object.chain).find(witness)->complete;
+  faults_.crash(cluster_.nodes[mdt_.row(object.chain).head()->ost], 1ms);
+  advance(cluster_.term + 15s);
+  const auto file = disk.find(object.id);
+  if (!wasComplete && (!file || file->cells < cells))
+    world_.fail(text("OST %u has lost the end of object %u on the word of the head alone", witness,
+                     object.number));
+  world_.trace("the operator removes object %u, whose end no member can read", object.number);
+  clients_.startChange(object, oss::PeerOp::kDestroy);
+}
+
 // A head has crashed with a shorter file, and its only witness cannot read all the blocks that it
 // lacks. The head cannot tell a truncation from a fault of its disk, so both copies stay.
-bool Schedule::hasLostEnd(const Object& object) const {
+std::optional<uint32_t> Schedule::witnessOfLostEnd(const Object& object) const {
   const ChainRow& row = mdt_.row(object.chain);
-  if (row.serving() != 1) return false;
+  if (row.serving() != 1) return std::nullopt;
   const Node& head = cluster_.nodes[row.head()->ost];
   const auto own = head.disk.find(object.id);
   const auto epoch = head.server ? head.server->epochOf(row.id) : nullptr;
-  if (!own || !epoch) return false;
-  // As at the start of the epoch, because an activation makes the witness incomplete.
+  if (!own || !epoch) return std::nullopt;
+  // As at the start of the epoch or of an earlier one: an activation makes the witness incomplete.
+  const auto earlier = failedVoteOf(head.disk, object).witnesses;
   auto witnesses = epoch->row.members;
   std::erase_if(witnesses, [&](const ChainMember& member) {
-    return member.ost == head.ost || !member.complete || member.isNew;
+    return member.ost == head.ost || member.isNew ||
+           (!member.complete && std::ranges::count(earlier, member.ost) == 0);
   });
-  if (witnesses.size() != 1) return false;
+  if (witnesses.size() != 1) return std::nullopt;
   const auto other = cluster_.nodes[witnesses.front().ost].disk.find(object.id);
-  if (!other || other->cells <= own->cells) return false;
+  if (!other || other->cells <= own->cells) return std::nullopt;
   for (uint32_t cell = 0; cell < other->cells; ++cell)
     if (other->isCorrupt(cell) &&
         kBorders[cell] / kBlockBytes >= kBorders[own->cells] / kBlockBytes)
-      return true;
-  return false;
+      return witnesses.front().ost;
+  return std::nullopt;
 }
 
 std::string Schedule::whyNotWhole() const {

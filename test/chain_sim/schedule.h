@@ -9,6 +9,7 @@
 //      A former member keeps only the objects that are beyond repair.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "chain_sim/clients.h"
@@ -45,7 +46,8 @@ class Schedule {
   void loseByMistake();
   void healAndVerify(Object& object);
   void heal();
-  bool hasLostEnd(const Object& object) const;
+  std::optional<uint32_t> witnessOfLostEnd(const Object& object) const;
+  void removeWithLostEnd(Object& object, uint32_t witness);
   void checkReplicas();
   void checkEqual();
   std::string whyNotWhole() const;

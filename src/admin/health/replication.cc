@@ -104,7 +104,10 @@ void ReplicationDiagnosis::checkObstacles() {
         std::ranges::all_of(
             status_.osts,
             [&](const TargetStatus& ost) { return ost.isWritable() || isLost(status_, ost); })
-            ? "list the corrupt files, and restore them: tfs scrub start --wait " + source_
+            ? "see the errors in the logs of the chains' heads; list the corrupt files, and "
+              "restore "
+              "them: tfs scrub start --wait " +
+                  source_
             : "first bring back the OSTs that are down or have a failed disk: they may have intact "
               "copies");
   const auto& maintenance = status_.config.maintenance;

@@ -76,6 +76,7 @@ class Head : public std::enable_shared_from_this<Head> {
     bool doubtful = false;     // the serving members may differ, apart from changes in flight
     bool reconciling = false;  // a task is ending that doubt
     bool tied = false;         // the last such task needed the vote of an absent member
+    bool lacksEnd = false;     // the last such task could not restore the end of the head's copy
     int error = 0;             // why the last such task could not
   };
   // One object being made equal on one other member.
@@ -120,8 +121,9 @@ class Head : public std::enable_shared_from_this<Head> {
   bool expectsTieBreaker() const;
   bool staysTied(const Open& open) const { return open.tied && expectsTieBreaker(); }
   Task<> awaitWitness();
-  Task<std::vector<Ballot>> askMembers(PeerRequest request);
+  Task<std::vector<Ballot>> askMembers(const Vote& vote, PeerRequest request);
   Task<Status> vote(ObjectId object);
+  Task<bool> noteFailedVote(const Vote& vote);
   Task<uint64_t> voteOn(Vote& vote, BlockRange blocks);
   Task<> decide(Vote& vote, size_t index);
   Task<bool> takeBlock(Vote& vote, uint64_t block, size_t position, uint64_t fromBytes = 0);

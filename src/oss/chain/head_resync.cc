@@ -208,6 +208,8 @@ Task<> Head::resyncAll(const std::vector<ObjectId>& objects, Pass& pass) {
 Task<> Head::resyncOne(Batch& batch, size_t index, Pass& pass) {
   const ObjectId object = batch.objects[index];
   const bool voteFailed = !co_await awaitVote(object);
+  // A member that got the shortened object would serve it, and the witness would then be cut.
+  const bool lacksEnd = voteFailed && open_.contains(object) && open_.at(object).lacksEnd;
   bool done = true;
   for (size_t position = pass.first; position < pass.end; ++position) {
     Permits& ofTarget = member_.shareOf(epoch_->path[position]).resyncing;
@@ -219,7 +221,7 @@ Task<> Head::resyncOne(Batch& batch, size_t index, Pass& pass) {
               .voteFailed = voteFailed,
               .mayReplace = true};
     Status status = Errno(ESTALE);
-    if (!epoch_->ended) status = co_await reconcile(copy);
+    if (!epoch_->ended && !lacksEnd) status = co_await reconcile(copy);
     done = done && status.ok();
     // Other errors pass, or end the epoch.
     if (!status && (voteFailed || status.error() == Errno(EIO)) &&

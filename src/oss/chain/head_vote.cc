@@ -48,6 +48,8 @@ struct Head::Ballot {
 struct Head::Vote {
   ObjectId object;
   uint64_t syncedBlocks = 0;
+  FailedVote earlier;
+  bool lacksEnd = false;              // see FailedVote
   uint64_t taken = 0, undecided = 0;  // blocks
   bool tied = false;
   int error = 0;  // why the head could not read, write or complete its own copy
@@ -57,6 +59,12 @@ struct Head::Vote {
   std::vector<Ballot> ballots;
 
   bool hasStopped() const { return tied || error != 0; }
+  bool isEarlierWitness(const ChainMember& member) const {
+    return !member.isNew && std::ranges::count(earlier.witnesses, member.ost) > 0;
+  }
+  bool isComplete(const ChainMember& member) const {
+    return hasMissedNoChange(member) || isEarlierWitness(member);
+  }
   size_t votesFor(size_t index, uint64_t checksum) const {
     return std::ranges::count_if(ballots,
                                  [&](const Ballot& ballot) { return ballot.has(index, checksum); });
@@ -93,7 +101,7 @@ Task<> Head::awaitWitness() {
 
 // The head may take blocks only from a member that has every write that the chain still promises.
 // With a new verifier, the chain promises no unsynced write from before.
-Task<std::vector<Head::Ballot>> Head::askMembers(PeerRequest request) {
+Task<std::vector<Head::Ballot>> Head::askMembers(const Vote& vote, PeerRequest request) {
   std::vector<Ballot> ballots;
   for (size_t position = 1; position < epoch_->path.size(); ++position) {
     const ChainMember& member = *epoch_->row.find(epoch_->path[position]);
@@ -106,7 +114,7 @@ Task<std::vector<Head::Ballot>> Head::askMembers(PeerRequest request) {
     ballots.push_back(
         {.position = position,
          .keptWrites = keptWrites,
-         .isWitness = member.serves() || (member.complete && (keptWrites || newVerifier)),
+         .isWitness = member.serves() || (vote.isComplete(member) && (keptWrites || newVerifier)),
          .sizeBytes = reply.sizeBytes,
          .checksums = std::move(reply.words)});
   }
@@ -119,8 +127,12 @@ Task<Status> Head::vote(ObjectId object) {
   const Unproven unproven = co_await member_.store.unproven(object);
   Vote vote{.object = object,
             .syncedBlocks = unproven.syncedBlocks,
+            .earlier = unproven.failedVote,
+            .lacksEnd = unproven.failedVote.lacksEnd,
             .error = unproven.isPartial ? EIO : 0};
   if (!vote.hasStopped() && !unproven.blocks.empty()) co_await restoreEnd(vote, unproven.blocks);
+  // Also if the witnesses are gone for good: clients would read zeros in place of synced data.
+  if (vote.lacksEnd && vote.error == 0) vote.error = EIO;
   for (const BlockRange range : unproven.blocks.ranges())
     for (uint64_t first = range.first; first < range.end && !epoch_->ended && !vote.hasStopped();)
       first = co_await voteOn(vote, {first, std::min(range.end, first + kWindowBlocks)});
@@ -136,13 +148,39 @@ Task<Status> Head::vote(ObjectId object) {
         "lost");
     co_return Errno(EAGAIN);
   }
-  if (vote.error != 0 && std::ranges::any_of(epoch_->row.members, [&](const ChainMember& member) {
-        return member.ost != epoch_->path.front() && hasMissedNoChange(member);
-      }))
+  if (vote.error != 0 && co_await noteFailedVote(vote))
     co_return Errno(vote.error == ENOSPC ? ENOSPC : EIO);
   if (vote.undecided > 0 && !epoch_->ended)
     warn("no majority for " + std::to_string(vote.undecided) + " blocks; keeping the head's data");
+  if (vote.earlier == FailedVote{}) co_return Done{};
+  // The witnesses can miss changes from now on.
+  const LocalChange running(*epoch_);
+  if (epoch_->ended) co_return Errno(ESTALE);
+  if (!co_await member_.store.setFailedVote(object, {})) co_return Errno(EIO);
   co_return Done{};
+}
+
+// False: the head's copy counts all the same, because no other member has all changes.
+// An activation will make those that have incomplete, but no client can change the object before a
+// vote succeeds. So a head that serves alone stores them, and they stay witnesses in later epochs.
+Task<bool> Head::noteFailedVote(const Vote& vote) {
+  FailedVote failed{.lacksEnd = vote.lacksEnd};
+  for (const ChainMember& member : epoch_->row.members)
+    if (member.ost != epoch_->path.front() && vote.isComplete(member) &&
+        failed.witnesses.size() < FailedVote::kWitnessesMax)
+      failed.witnesses.push_back(member.ost);
+  if (failed == FailedVote{}) co_return false;
+  if (epoch_->ended) co_return true;
+  if (!std::exchange(open_.at(vote.object).lacksEnd, vote.lacksEnd) && vote.lacksEnd)
+    spdlog::error(
+        "{}: chain {}: object {} has lost its end in a crash, and no other copy can deliver it; "
+        "start the chain's other OSTs, or remove the file, which blocks their resync",
+        member_.name, chainName(epoch_->row.id), objectIdHex(vote.object));
+  const LocalChange running(*epoch_);
+  // If that fails, the next vote tries again.
+  if (epoch_->serving == 1 && !epoch_->ended)
+    (void)co_await member_.store.setFailedVote(vote.object, std::move(failed));
+  co_return true;
 }
 
 // A file that is shorter than at its last sync was cut by its disk, or by a truncation that was not
@@ -150,12 +188,14 @@ Task<Status> Head::vote(ObjectId object) {
 Task<> Head::restoreEnd(Vote& vote, const BlockSet& unproven) {
   const auto own = co_await member_.store.stat(vote.object);
   uint64_t block = own ? own->sizeBytes / kBlockBytes : ObjectStore::kNoBlock;
+  if (own && block >= vote.syncedBlocks) vote.lacksEnd = false;
   if (block >= vote.syncedBlocks || !unproven.contains({block, block + 1})) co_return;
-  auto witnesses = co_await askMembers(checksumsRequest(vote.object, {block, block + 1}));
+  auto witnesses = co_await askMembers(vote, checksumsRequest(vote.object, {block, block + 1}));
   std::erase_if(witnesses, [](const Ballot& ballot) { return !ballot.isWitness; });
   if (witnesses.empty()) co_return co_await awaitWitness();
   const Ballot& shortest = *std::ranges::min_element(witnesses, {}, &Ballot::sizeBytes);
-  if (shortest.sizeBytes <= own->sizeBytes) co_return;
+  vote.lacksEnd = shortest.sizeBytes > own->sizeBytes;
+  if (!vote.lacksEnd) co_return;
   vote.own.sizeBytes = shortest.sizeBytes;
   const uint64_t last = std::min(blocksOf(shortest.sizeBytes), vote.syncedBlocks) - 1;
   while (block <= last && !epoch_->ended && !vote.hasStopped()) {
@@ -172,6 +212,7 @@ Task<> Head::restoreEnd(Vote& vote, const BlockSet& unproven) {
     if (!isTaken) vote.error = EIO;
     ++block;
   }
+  vote.lacksEnd = block <= last || vote.error != 0;
 }
 
 // Returns the next block that may have data.
@@ -183,7 +224,7 @@ Task<uint64_t> Head::voteOn(Vote& vote, BlockRange blocks) {
   vote.own = co_await ask(0, request);
   vote.error = vote.own.error;
   if (vote.error != 0) co_return ObjectStore::kNoBlock;
-  vote.ballots = co_await askMembers(request);
+  vote.ballots = co_await askMembers(vote, request);
   for (size_t i = 0; i < vote.own.words.size() && !epoch_->ended && !vote.hasStopped(); ++i) {
     const bool confirmed = std::ranges::any_of(vote.ballots, [&](const Ballot& ballot) {
       return ballot.isWitness && ballot.has(i, vote.own.words[i]);

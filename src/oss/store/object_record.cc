@@ -58,10 +58,16 @@ BlockSet changedBlocks(const ObjectRecord& record, const std::vector<uint64_t>& 
 }
 
 std::vector<uint64_t> encodeUnprovenList(uint64_t version, const Unproven& unproven) {
-  static_assert(2 + 2 * BlockSet::kRangesMax <= kChunkBlocks);
+  static_assert(3 + 2 * BlockSet::kRangesMax <= kChunkBlocks);
   if (unproven.blocks.empty()) return {};
   std::vector<uint64_t> list{version, unproven.syncedBlocks};
   for (auto [first, end] : unproven.blocks.ranges()) list.insert(list.end(), {first, end});
+  // A single word, which older programs ignore.
+  const FailedVote& vote = unproven.failedVote;
+  uint64_t word = vote.lacksEnd ? 1 : 0;
+  for (size_t i = 0; i < std::min(vote.witnesses.size(), FailedVote::kWitnessesMax); ++i)
+    word |= uint64_t{vote.witnesses[i] + 1} << (16 * (i + 1));
+  if (word != 0) list.push_back(word);
   return list;
 }
 
@@ -69,6 +75,10 @@ Unproven decodeUnprovenList(uint64_t version, const std::vector<uint64_t>& list)
   if (list.size() < 2 || list[0] < version) return {};
   Unproven unproven{.syncedBlocks = list[1]};
   for (size_t i = 2; i + 1 < list.size(); i += 2) unproven.blocks.add({list[i], list[i + 1]});
+  const uint64_t word = list.size() % 2 == 0 ? 0 : list.back();
+  unproven.failedVote.lacksEnd = (word & 1) != 0;
+  for (uint64_t rest = word >> 16; rest != 0; rest >>= 16)
+    unproven.failedVote.witnesses.push_back(static_cast<uint32_t>(rest & 0xffff) - 1);
   return unproven;
 }
 

@@ -59,12 +59,22 @@ std::vector<uint64_t> encodeDirtyList(uint64_t version, const BlockSet& changed)
 // The record's range, unless the list belongs to this record: older programs leave lists behind.
 BlockSet changedBlocks(const ObjectRecord& record, const std::vector<uint64_t>& list);
 
+// What a head knew when its vote on an object failed.
+struct FailedVote {
+  static constexpr size_t kWitnessesMax = 3;
+  // OSTs that have missed no change of this object, whatever else they have missed.
+  std::vector<uint32_t> witnesses;
+  bool lacksEnd = false;  // the witnesses had synced data beyond the end of the head's file
+  bool operator==(const FailedVote&) const = default;
+};
+
 // The blocks whose checksums were computed from the disk after a crash, and differ from those of
 // the sync before it. They hold either later writes or corruption.
 struct Unproven {
   BlockSet blocks;
   uint64_t syncedBlocks = 0;  // the object's length at that sync
   bool isPartial = false;     // an I/O error may hide further blocks; not stored
+  FailedVote failedVote;
 };
 // The index lists them in place of the checksums of this chunk.
 inline constexpr uint64_t kUnprovenListChunk = kDirtyListChunk + 1;

@@ -163,6 +163,8 @@ class ObjectStore {
   Task<Unproven> unproven(ObjectId id);
   // Call this when the object has been compared with other replicas. It is durable.
   Task<Status> setProven(ObjectId id);
+  // It is durable, and lasts as long as the object has unproven blocks.
+  Task<Status> setFailedVote(ObjectId id, FailedVote vote);
   // EIO if a change of this range would fail because it keeps part of a corrupt block.
   Task<Status> checkEdges(ObjectId id, FileRange range);
   // Makes the object if need be.

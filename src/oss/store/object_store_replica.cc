@@ -14,6 +14,19 @@
 
 namespace trainfs::oss {
 
+namespace {
+
+// For a clean object.
+IndexChange unprovenChange(const ObjectState& object, const Unproven& unproven) {
+  IndexChange change{.kind = IndexChange::Kind::kClean,
+                     .object = object.id,
+                     .record = {.version = object.version, .sizeBytes = object.sizeBytes}};
+  change.chunks.emplace(kUnprovenListChunk, encodeUnprovenList(object.version, unproven));
+  return change;
+}
+
+}  // namespace
+
 Task<Status> ObjectStore::acceptUnverified(ObjectId id) {
   if (!isUnverified(id)) co_return Done{};
   const Pin object(cache_, id);
@@ -113,6 +126,12 @@ Task<Unproven> ObjectStore::unproven(ObjectId id) {
   if (examined && object->recovered) examined = co_await checksums_.sumAhead(*object);
   Unproven found = checksums_.knownUnproven(*object);
   found.isPartial = !examined;
+  if (examined) co_return found;
+  // The index has the failed vote even if the file cannot be opened.
+  const auto stored = io_.reader().find(id);
+  const auto list = io_.reader().sums(id, kUnprovenListChunk);
+  if (stored && list)
+    found.failedVote = decodeUnprovenList(stored->record.version, *list).failedVote;
   co_return found;
 }
 
@@ -124,11 +143,20 @@ Task<Status> ObjectStore::setProven(ObjectId id) {
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
   if (object->missing()) co_return Done{};
   if (auto status = co_await syncer_.makeClean(*object); !status) co_return status;
-  IndexChange change{.kind = IndexChange::Kind::kClean,
-                     .object = id,
-                     .record = {.version = object->version, .sizeBytes = object->sizeBytes}};
-  change.chunks.emplace(kUnprovenListChunk, std::vector<uint64_t>());
-  co_return co_await io_.commit(std::move(change));
+  co_return co_await io_.commit(unprovenChange(*object, {}));
+}
+
+Task<Status> ObjectStore::setFailedVote(ObjectId id, FailedVote vote) {
+  const Pin object(cache_, id);
+  if (isLost(*object)) co_return Done{};
+  if (auto status = co_await cache_.ensureLoaded(*object); !status) co_return status;
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  if (object->missing()) co_return Done{};
+  if (auto status = co_await syncer_.makeClean(*object); !status) co_return status;
+  Unproven unproven = checksums_.knownUnproven(*object);
+  if (unproven.blocks.empty() || unproven.failedVote == vote) co_return Done{};
+  unproven.failedVote = std::move(vote);
+  co_return co_await io_.commit(unprovenChange(*object, unproven));
 }
 
 // Skips whole chunks that have neither data nor checksums. The file alone is not enough: a hole

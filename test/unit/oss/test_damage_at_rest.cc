@@ -198,6 +198,39 @@ TEST_CASE("blocks stay unproven through syncs, truncations and restarts") {
   CHECK(fixture.wait(fixture.store().unproven(id)).blocks.empty());
 }
 
+TEST_CASE("a failed vote lasts through writes, syncs and restarts") {
+  StoreFixture fixture;
+  auto id = objectNumber(1);
+  REQUIRE(fixture.write(id, 0, Bytes(2 * kBlockBytes)) == 0);
+  REQUIRE(fixture.sync(id) == 0);
+  REQUIRE(fixture.write(id, 0, Bytes(10)) == 0);
+  flipByte(fixture.onlyFile(), 100);
+  fixture.reboot();
+  const FailedVote vote{.witnesses = {0, 7}, .lacksEnd = true};
+  const auto unproven = [&] { return fixture.wait(fixture.store().unproven(id)); };
+  REQUIRE(fixture.wait(fixture.store().setFailedVote(id, vote)));
+  for (const bool syncs : {false, true}) {
+    REQUIRE(fixture.write(id, kBlockBytes, Bytes(10)) == 0);
+    if (syncs) REQUIRE(fixture.sync(id) == 0);
+    fixture.reboot();
+    CHECK(unproven().failedVote == vote);
+  }
+  REQUIRE(fixture.wait(fixture.store().setFailedVote(id, {})));
+  fixture.reboot();
+  CHECK(unproven().failedVote == FailedVote{});
+  CHECK(unproven().blocks.contains({0, 1}));
+}
+
+TEST_CASE("stored unproven lists open with and without a failed vote") {
+  const std::vector<uint64_t> without{7, 3, 1, 3}, with{7, 3, 1, 3, 0xffff'0008'0001'0001};
+  CHECK(decodeUnprovenList(7, without).failedVote == FailedVote{});
+  CHECK(decodeUnprovenList(7, with).failedVote == FailedVote{{0, 7, 65534}, true});
+  for (const auto& list : {without, with}) {
+    CHECK(decodeUnprovenList(7, list).blocks == BlockSet(BlockRange{1, 3}));
+    CHECK(encodeUnprovenList(7, decodeUnprovenList(7, list)) == list);
+  }
+}
+
 TEST_CASE("a truncation that is refused does not hide corruption before it") {
   DamagedObject object(5);
   auto& fixture = object.fixture;
