@@ -37,7 +37,8 @@ echo "-- a crashed head whose disk has cut open objects: one that was synced, an
 create 2 synced
 "$tfs" setstripe --copies 3 -c 1 -i 0 "$mnt/unsynced"
 cp "$WORK"/model/{synced,unsynced}
-for name in synced unsynced; do dd if="$WORK/model/$name" of="$mnt/$name" bs=1M oflag=direct conv=notrunc status=none; done
+# dd would sync after a write that is shorter than its block size.
+for name in synced unsynced; do dd if="$WORK/model/$name" of="$mnt/$name" bs=192K oflag=direct conv=notrunc status=none; done
 replicas=("$(replicas_of "$mnt/synced" ost0)" "$(replicas_of "$mnt/unsynced" ost0)")
 minicluster kill ost0
 truncate -s 70000 "${replicas[@]}"
@@ -48,7 +49,7 @@ for replica in "${replicas[@]}"; do until_true 60 cmp -s "$replica" "$WORK/model
 
 echo "-- the same, if the other copy cannot deliver one block of the missing end"
 create 2 rotten
-dd if="$WORK/model/rotten" of="$mnt/rotten" bs=64K count=1 oflag=direct conv=notrunc status=none
+dd if="$WORK/model/rotten" of="$mnt/rotten" bs=192K oflag=direct conv=notrunc status=none
 cut_copy=$(replicas_of "$mnt/rotten" ost0) other_copy=$(replicas_of "$mnt/rotten" 'ost[12]')
 minicluster kill ost0
 truncate -s 64K "$cut_copy"
