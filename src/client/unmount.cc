@@ -142,7 +142,7 @@ void describeUnsent(Client& client, InodeNames names,
   auto unsent = listUnsent(client, std::move(names));
   const auto paths = std::make_shared<std::map<InodeId, std::string>>();
   for (const auto& change : unsent) paths->try_emplace(change.base);
-  const bool hasMapped = !client.mappedWrites().isSettled();
+  const bool hasMapped = !client.mappedWrites().isIdle();
   const Waiter waiter =
       makeWaiter([paths, hasMapped, unsent = std::move(unsent), done = std::move(done)] {
         std::vector<std::string> lines;
