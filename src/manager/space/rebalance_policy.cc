@@ -31,6 +31,20 @@ uint64_t leastBytesOfJob(const RunningJob& job, const std::vector<striping::Fill
   return bytes;
 }
 
+bool hasLostAllOsts(const RunningJob& job, const ClusterState& state) {
+  const auto isCovered = [&](const auto& group) { return job.covers(group); };
+  std::vector<striping::OstFill> down;
+  for (const auto& ost : state.map.osts)
+    if (!ost.active) down.push_back({.index = ost.index, .capacityBytes = 1});
+  return std::ranges::none_of(fillGroupsOf(state), isCovered) &&
+         std::ranges::any_of(striping::fillGroups(state.map.config, down), isCovered);
+}
+
+void endIncomplete(RunningJob& job, const std::string& reason) {
+  spdlog::warn("rebalance {}: incomplete: {:?}", job.progress().id, reason);
+  job.end(RebalanceJob::State::kIncomplete, reason);
+}
+
 // Returns the problem of a move that failed, if any.
 std::string runRound(RunningJob& job, const ClusterState& state) {
   std::string problem;
@@ -62,6 +76,8 @@ void runJob(RunningJob& job) {
       job.context().stop().sleep(Milliseconds(500));
       state = job.measure();
     }
+    if (hasLostAllOsts(job, state))
+      return endIncomplete(job, "all OSTs of the job are down; start them, and run it again");
     progress.bytesLeft = leastBytesOfJob(job, fillGroupsOf(state));
     if (progress.bytesLeft == 0) {
       spdlog::info("rebalance {}: done; moved {} bytes", progress.id, progress.bytesMoved);
@@ -79,8 +95,7 @@ void runJob(RunningJob& job) {
       problem.empty() ? "no file or replica that may move brings the OSTs closer to the mean: "
                         "those left are too large, name their OSTs, or must stay in their rack"
                       : "some moves failed, for example " + problem;
-  spdlog::warn("rebalance {}: incomplete: {:?}", progress.id, reason);
-  job.end(RebalanceJob::State::kIncomplete, reason);
+  endIncomplete(job, reason);
 }
 
 class RebalancePolicy final : public Policy {

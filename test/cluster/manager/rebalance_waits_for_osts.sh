@@ -31,3 +31,7 @@ wait $command || fail "tfs rebalance: $(cat outcome)"
 has_moved || fail "the job has ended without a move: $(cat outcome)"
 until_true 60 is_balanced 0 1
 files_are_intact || fail "data differs"
+
+echo "-- a job that can measure no OST is not done"
+for index in 0 1; do minicluster stop ost$index; done
+fails_with "all OSTs of the job are down" "$tfs" rebalance "$(cluster_source)"

@@ -93,7 +93,9 @@ int printOutcome(const RebalanceRequest& request, const Mount& mount, const Mana
     return failure(kRebalance.name, "the rebalance was cancelled", ECANCELED);
   if (job.state == RebalanceJob::State::kIncomplete)
     return failure(kRebalance.name,
-                   "about " + formatBytes(job.bytesLeft) + " would still have to move: " +
+                   (job.bytesLeft == 0
+                        ? ""
+                        : "about " + formatBytes(job.bytesLeft) + " would still have to move: ") +
                        job.message + "; see `tfs rebalance --dry-run`",
                    kExitIncomplete);
   if (!request.json)

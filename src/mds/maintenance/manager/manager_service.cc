@@ -35,6 +35,12 @@ void copyJobProgress(const RebalanceJob& from, RebalanceJob& to) {
   to.message = from.message;
 }
 
+bool hasReturningOsts(const OstTable& osts) {
+  return std::ranges::any_of(osts.all(), [&](const auto& entry) {
+    return entry.second.awaited || osts.isExpected(entry.second);
+  });
+}
+
 }  // namespace
 
 ManagerService::ManagerService(const PolicyParts& parts)
@@ -176,6 +182,11 @@ kj::Promise<bool> ManagerService::awaitGarbage() {
   for (const auto& file : files)
     if (std::ranges::all_of(striping::objectsOf(file.inode, file.layout, false), isReachable))
       keys.push_back(garbageKey(file.inode, file.layout.generation));
+  // The rest may be on OSTs that only seem to be down.
+  if (keys.size() < files.size() && hasReturningOsts(parts_.osts)) {
+    co_await parts_.timer.afterDelay(kGarbageWaitMax);
+    co_return false;
+  }
   if (keys.empty()) co_return true;
   for (const auto deadline = parts_.timer.now() + kGarbageWaitMax; parts_.timer.now() < deadline;) {
     co_await parts_.timer.afterDelay(kSettlePoll);
@@ -190,17 +201,14 @@ kj::Promise<void> ManagerService::awaitSpace() {
   const auto begun = parts_.timer.now();
   // A renewal carries the report. One that arrives right now was made before this call.
   const auto renewed = begun + kSettlePoll + parts_.options.ostTerm;
-  // Without the OSTs that a new leader still waits for, any pool could seem balanced.
-  const auto isReturning = [&](const auto& entry) {
-    return entry.second.awaited || parts_.osts.isExpected(entry.second);
-  };
   const auto isStale = [&](const auto& entry) {
-    return isReturning(entry) || (entry.second.active && entry.second.leaseUntil < renewed);
+    return entry.second.active && entry.second.leaseUntil < renewed;
   };
   while (parts_.timer.now() < begun + kSpaceWaitMax &&
-         std::ranges::any_of(parts_.osts.all(), isStale))
+         (hasReturningOsts(parts_.osts) || std::ranges::any_of(parts_.osts.all(), isStale)))
     co_await parts_.timer.afterDelay(kSettlePoll);
-  if (std::ranges::any_of(parts_.osts.all(), isReturning))
+  // Without the OSTs that a new leader still waits for, any pool could seem balanced.
+  if (hasReturningOsts(parts_.osts))
     kj::throwFatalException(
         KJ_EXCEPTION(OVERLOADED, "some OSTs have not registered with the new leader yet"));
 }
