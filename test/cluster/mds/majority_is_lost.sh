@@ -15,6 +15,7 @@ replica_count() { "$tfs" mds status "$survivor:/trainfs" 2>/dev/null | grep -c '
 "$tfs" mkdir -i 0 "$mnt/local"
 "$tfs" mkdir -i 1 "$mnt/remote"
 echo kept >"$mnt/local/kept"
+sync "$mnt/local/kept"
 expect_soon 1 positions
 
 # The survivor crashes with entries that are only in its log, and then misses a session, a start of the OST and a file.

@@ -18,6 +18,7 @@ cp -a "$cluster/mds0" "$WORK/backup/mdt0"
 cp -a "$cluster/mdt1" "$cluster/ost0" "$WORK/backup"
 for name in mds0 mdt1 ost0; do minicluster start $name; done
 echo lost >"$mnt/local/lost"
+sync "$mnt/local/lost" # If the create were still queued, its loss would fail later changes in that directory.
 refused "still has a leader" trainfs-mds --force-new-cluster --listen=127.0.0.1:0 "$WORK/backup/mdt0"
 
 lose_disk mds0
